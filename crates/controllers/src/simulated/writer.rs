@@ -202,12 +202,15 @@ impl Writer {
                 };
                 context.update(propose).await?;
             }
-            Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => {
+            Verb::Delete | Verb::DeleteNow | Verb::DeleteBackground | Verb::DeleteForeground => {
                 let options = DeleteOptions {
                     uid,
                     grace_period_seconds: (verb == Verb::DeleteNow).then_some(0),
-                    propagation: (verb == Verb::DeleteForeground)
-                        .then_some(Propagation::Foreground),
+                    propagation: match verb {
+                        Verb::DeleteBackground => Some(Propagation::Background),
+                        Verb::DeleteForeground => Some(Propagation::Foreground),
+                        _ => None,
+                    },
                     ..DeleteOptions::default()
                 };
                 let deletion = Deletion {
@@ -298,6 +301,8 @@ fn request_of(step: &Step) -> (&'static str, &'static str) {
         Verb::Update if step.is_scale => (update, "scale"),
         Verb::Update => (update, ""),
         Verb::UpdateStatus => (update, "status"),
-        Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => ("delete", ""),
+        Verb::Delete | Verb::DeleteNow | Verb::DeleteBackground | Verb::DeleteForeground => {
+            ("delete", "")
+        }
     }
 }

@@ -35,6 +35,7 @@ pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Ob
     for state in old.into_iter().chain(new) {
         may_fit |= add_dependents(cluster, state, &mut found);
     }
+    found.retain(|other| !overlooks_change(other, object, new.is_none()));
 
     let has_changed = |differ: &dyn Fn(&Object, &Object) -> bool| {
         old.zip(new).is_none_or(|(old, new)| old.uid() != new.uid() || differ(old, new))
@@ -118,7 +119,11 @@ pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Ob
                 old.replicas() != new.replicas() || old.controller() != new.controller()
             }) =>
         {
-            found.extend(cluster.list(Resource::Budget, namespace));
+            // As in Kubernetes, a budget sees a new scale only when one of its pods changes. But
+            // its pods may have arrived before their owner.
+            if old.is_none() {
+                found.extend(cluster.list(Resource::Budget, namespace));
+            }
             found.extend(cluster.find(&Index::Scaling(object.id.clone())));
         }
         _ => {}
@@ -131,6 +136,16 @@ pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Ob
     let started = new.filter(|new| new.pod.has_run && has_changed(&|old, _| !old.pod.has_run));
     let started_account = started.map(missing::account_of);
     Affected { ids, may_fit, workload: Some(cluster.workload_of(object)), started_account }
+}
+
+/// Whether Kubernetes' controller of `other` misses this change, until something else makes it run.
+fn overlooks_change(other: &Object, changed: &Object, is_removed: bool) -> bool {
+    match (other.id.resource, changed.id.resource) {
+        // The pod's new labels have left the selector.
+        (Resource::Budget, Resource::Pod) => !other.selects(changed),
+        (Resource::StatefulSet, Resource::Revision) => is_removed,
+        _ => false,
+    }
 }
 
 /// Returns what must be reconciled or rescheduled after an object of this kind has changed.

@@ -82,6 +82,11 @@ impl Resource {
         NAMES[self as usize].3
     }
 
+    /// The name in messages, such as `pods` or `jobs.batch`.
+    pub(crate) fn qualified_plural(self) -> String {
+        format!("{}.{}", self.plural(), self.group()).trim_end_matches('.').to_owned()
+    }
+
     pub(crate) fn api_version(self) -> &'static str {
         NAMES[self as usize].1
     }

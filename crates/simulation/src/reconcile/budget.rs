@@ -102,6 +102,9 @@ impl ReconcilePass<'_> {
 
         let batch = match self.failure {
             Some(_) => 1,
+            // A Job's pods start together. Otherwise the first could fail the Job before the others
+            // exist.
+            None if self.object.id.resource == Resource::Job => usize::MAX,
             None => bounds::create_batch_size(self.cluster.pod_count(), budget.held_count),
         };
         self.plan.is_full = budget.written >= PLAN_MAX || budget.created_count >= batch;

@@ -94,6 +94,8 @@ pub enum Verb {
     Delete,
     /// Deletes the object with no grace period.
     DeleteNow,
+    /// Deletes the object at once, and leaves its dependents to the garbage collector.
+    DeleteBackground,
     /// Deletes the object after its dependents.
     DeleteForeground,
 }
@@ -116,7 +118,9 @@ impl Failure {
             Verb::Create => ("FailedCreate", "creating"),
             Verb::Update | Verb::UpdateStatus => ("FailedUpdate", "updating"),
             Verb::Bind => (FAILED_SCHEDULING, "binding"),
-            Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => ("FailedDelete", "deleting"),
+            Verb::Delete | Verb::DeleteNow | Verb::DeleteBackground | Verb::DeleteForeground => {
+                ("FailedDelete", "deleting")
+            }
         };
         Event::warning(reason, format!("Error {doing}: {}", self.message))
     }
@@ -164,13 +168,16 @@ impl<'a> ReconcilePass<'a> {
             || self.has_reached(since.saturating_add(duration))
     }
 
-    /// Whether a pod has been ready for the `minReadySeconds` of its owner.
+    /// Whether a pod is ready for long enough, and is not being deleted.
     pub(crate) fn is_available(&mut self, pod: &Object, owner: &Object) -> bool {
+        pod.is_active() && self.is_ready_long_enough(pod, owner)
+    }
+
+    /// Whether a pod has been ready for the `minReadySeconds` of its owner. The status of a
+    /// DaemonSet or a StatefulSet counts such a pod as available even while it terminates.
+    pub(crate) fn is_ready_long_enough(&mut self, pod: &Object, owner: &Object) -> bool {
         let seconds = owner.spec().int("minReadySeconds").unwrap_or(0);
-        pod.is_active()
-            && pod
-                .ready_since
-                .is_some_and(|since| seconds == 0 || self.has_waited(since, seconds * 1000))
+        pod.ready_since.is_some_and(|since| seconds == 0 || self.has_waited(since, seconds * 1000))
     }
 
     pub(crate) fn write(&mut self, verb: Verb, resource: Resource, object: Value) -> &mut Self {
@@ -203,6 +210,11 @@ impl<'a> ReconcilePass<'a> {
     /// object if it differs. Returns whether it differs.
     pub(crate) fn set_status(&mut self, mut status: Value) -> bool {
         generation::stamp(self, &mut status);
+        self.set_unstamped_status(status)
+    }
+
+    /// Like [`Self::set_status`], for a status that does not describe the current spec.
+    pub(crate) fn set_unstamped_status(&mut self, status: Value) -> bool {
         let has_changed = !is_same(&status, self.object.status());
         if has_changed {
             let fields = self.object.value().as_object().into_iter().flatten();

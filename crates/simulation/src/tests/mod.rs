@@ -19,6 +19,7 @@ mod restarts;
 mod scale;
 mod spec_changes;
 mod spec_errors;
+mod statuses;
 mod timed;
 mod volumes;
 mod waiting;

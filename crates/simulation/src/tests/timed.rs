@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::ClusterModel;
@@ -264,6 +265,24 @@ fn a_new_token_secret_waits_a_moment_for_its_account() {
     model.settle(&|_| ());
     let secrets = model.cluster.list(Resource::Secret, "");
     assert_eq!(Vec::from_iter(secrets.map(|it| &it.value()["data"]["token"])), ["bGF0ZQ=="]);
+}
+
+#[test]
+fn a_replaced_job_is_deleted_in_the_background_unless_finalizers_hold_its_pods() {
+    for (finalizers, expected) in
+        [(&[][..], Verb::DeleteBackground), (&["example.com/hold"], Verb::DeleteForeground)]
+    {
+        let mut model = ClusterModel::new(0);
+        let spec = json!({ "schedule": "* * * * *", "concurrencyPolicy": "Replace" });
+        let id = model.cron_job(spec, "ready");
+        model.edit(&id, |it| {
+            let template = &mut it["spec"]["jobTemplate"]["spec"]["template"];
+            template.set("metadata", json!({ "finalizers": finalizers }));
+        });
+        model.wait(MINUTE + 1000);
+        model.now += MINUTE;
+        assert_eq!(model.first_write("cronjob-controller", &id).unwrap().0, expected);
+    }
 }
 
 #[test]

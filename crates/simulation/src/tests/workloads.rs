@@ -14,7 +14,7 @@ use crate::{CONTROLLERS, Id, Resource, new_node};
 const SEEDS: u64 = 60;
 
 impl ClusterModel {
-    fn set_image(&mut self, id: &Id, image: &str) {
+    pub(super) fn set_image(&mut self, id: &Id, image: &str) {
         self.edit(id, |it| it["spec"]["template"]["spec"]["containers"][0].set("image", image));
     }
 

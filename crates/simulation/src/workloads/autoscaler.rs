@@ -42,8 +42,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let found = if let Some(target) = pass.cluster.object(&id) {
         scale(pass, target, &mut status)
     } else {
-        let resource = format!("{}.{}", id.resource.plural(), id.resource.group());
-        let why = format!("{} {:?} not found", resource.trim_end_matches('.'), id.name);
+        let why = format!("{} {:?} not found", id.resource.qualified_plural(), id.name);
         let message =
             format!("the HPA controller was unable to get the target's current scale: {why}");
         pass.warn("FailedGetScale", why);

@@ -166,7 +166,10 @@ fn trim_history(pass: &mut ReconcilePass<'_>, mut ended: Vec<&Object>) {
     }
 }
 
-/// Deletes a Job in the foreground, because the default propagation policy would orphan its pods.
+/// Deletes a Job with its pods, which the default propagation policy would orphan. If finalizers
+/// can hold the pods, the Job stays with them, so that they still count against the limits.
 fn delete(pass: &mut ReconcilePass<'_>, job: &Object) {
-    pass.delete(Verb::DeleteForeground, job).event("SuccessfulDelete", "Deleted job {name}");
+    let is_held = job::has_held_pods(pass.cluster, job);
+    let verb = if is_held { Verb::DeleteForeground } else { Verb::DeleteBackground };
+    pass.delete(verb, job).event("SuccessfulDelete", "Deleted job {name}");
 }

@@ -1,6 +1,6 @@
 //! The DaemonSet controller, which runs one pod on each eligible node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use serde_json::{Value, json};
@@ -24,8 +24,7 @@ const TOLERATED: [(&str, &str); 6] = [
 /// The pods of one DaemonSet that are kept on one node.
 #[derive(Clone, Copy)]
 struct PodsOnNode<'a> {
-    /// The node's oldest pod, with preference for active and bound pods. It is the only one that
-    /// the DaemonSet's status counts.
+    /// The node's oldest pod, with preference for active and bound pods.
     oldest: &'a Object,
     /// During a surge, a node has one updated pod and one outdated pod.
     second: Option<&'a Object>,
@@ -48,12 +47,10 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let rolls = set.spec()["updateStrategy"]["type"] == "RollingUpdate";
     let surges = rolls && rolling_update_limit(set, "maxSurge", 1) > 0;
 
-    // Times are in whole seconds, so pods of several revisions often have the same age. Of such
-    // pods, the one that became ready first counts as the older.
-    pods.sort_by_key(|pod| {
-        let ready_since = pod.ready_since.unwrap_or(Millis::MAX);
-        (!pod.is_active(), pod.node().is_empty(), pod.created(), ready_since)
-    });
+    let used_revisions: BTreeSet<_> = pods.iter().map(|pod| revisions::of_pod(pod)).collect();
+    // A deleted pod that has ended, and only waits for its finalizers, keeps no node occupied.
+    pods.retain(|pod| !pod.is_deleted || !pod.has_ended || pod.summary.finalizers.is_empty());
+    pods.sort_by_key(|pod| (!pod.is_active(), seniority(pod)));
 
     let mut by_node = BTreeMap::new();
     // With `maxSurge`, ignore terminating pods, so that their replacements can start at once.
@@ -75,18 +72,21 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             residents.second = Some(pod);
         } else if !pod.is_deleted && (!may_run || residents.oldest.id != pod.id) {
             pass.delete_pod(pod);
+            if pod.phase() == "Failed" && pass.was_last_write_planned {
+                warn_of_failed_pod(pass, pod);
+            }
         }
     }
 
     let surging =
         count(by_node.values(), |residents| delete_outdated_if_replaced(pass, *residents, hash));
 
-    let mut desired = 0;
+    let nodes: Vec<_> =
+        cluster.list(Resource::Node, "").filter(|it| demands.allows_node(it, &BLOCKING)).collect();
+    let desired = count(&nodes, |_| true);
     let mut placed = Vec::new();
     let mut outdated = Vec::new();
-    for node in cluster.list(Resource::Node, "").filter(|node| demands.allows_node(node, &BLOCKING))
-    {
-        desired += 1;
+    for node in &nodes {
         match by_node.remove(node.name()) {
             Some(PodsOnNode { oldest, second }) if oldest.is_active() => {
                 placed.push(oldest);
@@ -137,21 +137,50 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         }
     }
 
-    history.trim(pass, |revision| {
-        pods.iter().any(|pod| revisions::of_pod(pod) == revision.labels().text(POD_LABEL))
-    });
+    history.trim(pass, |revision| used_revisions.contains(revision.labels().text(POD_LABEL)));
 
-    pass.set_status(json!({
-        "desiredNumberScheduled": desired,
-        "currentNumberScheduled": placed.len(),
-        "updatedNumberScheduled": count(placed.iter().copied(), is_updated),
-        "numberMisscheduled": count(by_node.values(), |residents| residents.oldest.is_active()),
-        "numberReady": count(&placed, |pod| pod.is_ready()),
+    let status = status(pass, &pods, &nodes, hash);
+    pass.set_status(status);
+}
+
+/// Sorts bound pods first, and then the oldest. Times are in whole seconds, so pods of several
+/// revisions often have the same age. Of such pods, the one that became ready first is the older.
+fn seniority(pod: &Object) -> (bool, &str, Millis) {
+    (pod.node().is_empty(), pod.created(), pod.ready_since.unwrap_or(Millis::MAX))
+}
+
+/// Counts the oldest pod of each node, even if it is terminating. `nodes` are those that should
+/// have a pod. Upstream: `updateDaemonSetStatus`.
+fn status(pass: &mut ReconcilePass<'_>, pods: &[&Object], nodes: &[&Object], hash: &str) -> Value {
+    let set = pass.object;
+    let mut oldest = BTreeMap::new();
+    for &pod in pods {
+        let known = oldest.entry(&*pod.pod.target_node).or_insert(pod);
+        *known = std::cmp::min_by_key(*known, pod, |pod| seniority(pod));
+    }
+
+    let scheduled: Vec<_> = nodes.iter().filter_map(|node| oldest.remove(node.name())).collect();
+    let misscheduled =
+        count(oldest.keys(), |node| pass.cluster.get(Resource::Node, "", node).is_some());
+    let available = count(&scheduled, |pod| pass.is_ready_long_enough(pod, set));
+    json!({
+        "desiredNumberScheduled": nodes.len(),
+        "currentNumberScheduled": scheduled.len(),
+        "updatedNumberScheduled": count(&scheduled, |pod| revisions::of_pod(pod) == hash),
+        "numberMisscheduled": misscheduled,
+        "numberReady": count(&scheduled, |pod| pod.is_ready()),
         "numberAvailable": available,
-        "numberUnavailable": desired - available,
+        "numberUnavailable": count(nodes, |_| true) - available,
         "collisionCount": set.status()["collisionCount"],
         "conditions": set.status().items("conditions"),
-    }));
+    })
+}
+
+fn warn_of_failed_pod(pass: &mut ReconcilePass<'_>, pod: &Object) {
+    let name = format!("{}/{}", pod.id.namespace, pod.name());
+    let node = &pod.pod.target_node;
+    let message = format!("Found failed daemon pod {name} on node {node}, will try to kill it");
+    pass.warn("FailedDaemonPod", message);
 }
 
 /// Resolves `maxSurge` or `maxUnavailable`, which may be a percentage, to a number of nodes.

@@ -41,6 +41,11 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         (Some(least), _) if least.is_number() => Some(count(&pods, |_| true)),
         _ => expected_pod_count(pass.cluster, &pods),
     };
+    if scale.is_none()
+        && let Some(owner) = owner_without_scale(pass.cluster, &pods)
+    {
+        return report_missing_scale(pass, owner);
+    }
     let mut owners = pods.iter().filter_map(|pod| pod.controller());
     pass.warn_not_simulated_if(
         scale.is_none() && owners.any(|owner| owner.resource.is_none()),
@@ -73,6 +78,26 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     conditions::set(&mut status, condition, &pass.timestamp());
 
     pass.set_status(status);
+}
+
+/// The kind of an existing built-in owner of these pods that has no scale, such as a DaemonSet.
+fn owner_without_scale(cluster: &Cluster, pods: &[&Object]) -> Option<Resource> {
+    let owners = pods.iter().filter_map(|pod| cluster.controller_of(pod));
+    owners.map(|owner| owner.id.resource).find(|resource| !resource.has_scale())
+}
+
+/// Allows no disruption, and keeps the counts and the generation of the last status that could be
+/// computed. Upstream: `failSafe`.
+fn report_missing_scale(pass: &mut ReconcilePass<'_>, owner: Resource) {
+    let why = format!("{} does not implement the scale subresource", owner.qualified_plural());
+    let message = format!("Failed to calculate the number of expected pods: {why}");
+    pass.warn("CalculateExpectedPodCountFailed", message);
+
+    let mut status = pass.object.status().clone();
+    status.set("disruptionsAllowed", 0);
+    let condition = conditions::new(ALLOWED, false, "SyncFailed", &why);
+    conditions::set(&mut status, condition, &pass.timestamp());
+    pass.set_unstamped_status(status);
 }
 
 /// Sums the desired replicas of the workloads that own these pods. Returns `None` if any owner's

@@ -10,6 +10,14 @@ use crate::cluster::Index;
 use crate::cluster::object::{Object, Resource, digest, shortened};
 use crate::{ReconcilePass, Verb};
 
+/// How the ReplicaSet or ControllerRevision of a template is named.
+pub(crate) struct TemplateName {
+    pub(crate) name: String,
+    pub(crate) hash: String,
+    /// How many names were tried before, and were taken.
+    pub(crate) collisions: i64,
+}
+
 impl<'a> ReconcilePass<'a> {
     /// Returns the objects of `resource` that the reconciled object controls. If any must first be
     /// adopted or orphaned, plans those updates and returns `None`.
@@ -86,19 +94,21 @@ impl<'a> ReconcilePass<'a> {
 
     /// Returns the name and hash for the current template's ReplicaSet or ControllerRevision.
     /// Hashes again if the name is taken by an object that this owner does not control.
-    pub(crate) fn template_name(&self, resource: Resource) -> (String, String) {
+    pub(crate) fn template_name(&self, resource: Resource) -> TemplateName {
         let mut template = self.object.spec().member("template").clone();
         template.sort_all_objects();
         let mut hash = digest(&template.to_string());
+        let mut collisions = 0;
         loop {
             let name = format!("{}-{hash}", shortened(self.object.name(), 242));
             let is_own = |found: &Object| {
                 found.controller().is_some_and(|owner| owner.uid == self.object.uid())
             };
             if self.get_in_namespace(resource, &name).is_none_or(is_own) {
-                return (name, hash);
+                return TemplateName { name, hash, collisions };
             }
             hash = digest(&hash);
+            collisions += 1;
         }
     }
 }

@@ -4,6 +4,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::cluster::object::{Object, Resource, number};
+use crate::workloads::owner::TemplateName;
 use crate::{ReconcilePass, Verb};
 
 /// The label with which a pod names its revision.
@@ -19,8 +20,8 @@ pub(crate) struct RevisionHistory<'a> {
 impl<'a> RevisionHistory<'a> {
     /// Returns the ControllerRevisions of the reconciled object. Returns `None` if a revision must
     /// be adopted or orphaned first, or if the current template has no revision yet. A missing
-    /// revision is created with its hash in the label `hash_label`, unless the owner is being
-    /// deleted.
+    /// revision is created with its hash in the label `hash_label`, unless the garbage collector
+    /// is working on the owner's dependents.
     /// Upstream: `getStatefulSetRevisions` and `constructHistory`.
     pub(crate) fn of(pass: &mut ReconcilePass<'a>, hash_label: &str) -> Option<Self> {
         let owner = pass.object;
@@ -31,7 +32,7 @@ impl<'a> RevisionHistory<'a> {
         // `kubectl rollout undo` sends the data as a strategic merge patch.
         let mut patch = owner.spec()["template"].clone();
         patch.set("$patch", "replace");
-        let (name, hash) = pass.template_name(Resource::Revision);
+        let TemplateName { name, hash, .. } = pass.template_name(Resource::Revision);
 
         if let Some(index) =
             old.iter().rposition(|revision| revision.name() == name || *template(revision) == patch)
@@ -43,7 +44,7 @@ impl<'a> RevisionHistory<'a> {
             return Some(Self { old, latest });
         }
 
-        if !owner.is_deleted {
+        if !awaits_garbage_collector(owner) {
             patch.sort_all_objects();
             let mut metadata = pass.child_metadata(&patch["metadata"]["labels"]);
             metadata.set("name", name);
@@ -58,21 +59,29 @@ impl<'a> RevisionHistory<'a> {
         None
     }
 
-    /// Deletes the unused revisions beyond `revisionHistoryLimit`.
+    /// Deletes the unused revisions beyond `revisionHistoryLimit`, oldest first. A DaemonSet's limit
+    /// includes the old revisions that are in use, and a StatefulSet's does not.
     /// Upstream: `truncateHistory` and `cleanupHistory`.
     pub(crate) fn trim(&self, pass: &mut ReconcilePass<'_>, is_used: impl Fn(&Object) -> bool) {
-        let limit = usize::try_from(number(pass.object.spec(), "revisionHistoryLimit"))
-            .unwrap_or(usize::MAX);
-        for revision in self
-            .old
-            .iter()
-            .rev()
-            .filter(|revision| !revision.is_deleted && !is_used(revision))
-            .skip(limit)
-        {
+        let owner = pass.object;
+        let limit =
+            usize::try_from(number(owner.spec(), "revisionHistoryLimit")).unwrap_or(usize::MAX);
+        let unused: Vec<_> = self.old.iter().filter(|revision| !is_used(revision)).collect();
+        let counted =
+            if owner.id.resource == Resource::DaemonSet { self.old.len() } else { unused.len() };
+
+        let excess = unused.into_iter().take(counted.saturating_sub(limit));
+        for revision in excess.filter(|revision| !revision.is_deleted) {
             pass.delete(Verb::Delete, revision);
         }
     }
+}
+
+/// A new dependent would hold up such a deletion. An owner that only other finalizers hold still
+/// needs a revision for its status.
+fn awaits_garbage_collector(owner: &Object) -> bool {
+    let mut finalizers = owner.summary.finalizers.iter();
+    owner.is_deleted && finalizers.any(|it| it == "foregroundDeletion" || it == "orphan")
 }
 
 pub(crate) fn template(revision: &Object) -> &Value {

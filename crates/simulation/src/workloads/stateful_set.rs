@@ -318,7 +318,7 @@ impl StatefulSetPods<'_> {
         json!({
             "replicas": replicas,
             "readyReplicas": ready,
-            "availableReplicas": count(pods(), |pod| pass.is_available(pod, self.set)),
+            "availableReplicas": count(pods(), |pod| pass.is_ready_long_enough(pod, self.set)),
             "currentReplicas": of(current),
             "updatedReplicas": of(self.update),
             "currentRevision": current.name(),

@@ -12,6 +12,7 @@ use self::rollout::{ReplicaCounts, RolloutLimits};
 use crate::cluster::object::{Object, Resource, count, number};
 use crate::cluster::summary::LAST_APPLIED;
 use crate::reconcile::generation;
+use crate::workloads::owner::TemplateName;
 use crate::{ReconcilePass, Verb};
 
 const HASH: &str = "pod-template-hash";
@@ -32,6 +33,8 @@ struct ReplicaSets<'a> {
     name: String,
     /// The `pod-template-hash` for `new`, if it must be created.
     hash: String,
+    /// How many names for `new` are taken by the ReplicaSets of other owners.
+    collisions: i64,
 }
 
 impl<'a> ReplicaSets<'a> {
@@ -40,15 +43,16 @@ impl<'a> ReplicaSets<'a> {
     fn of(pass: &mut ReconcilePass<'a>) -> Option<Self> {
         let mut old = pass.claim_children(Resource::ReplicaSet, |_| true)?;
         old.sort_by_key(|set| (set.created(), revision(set)));
-        let ((name, hash), template) =
-            (pass.template_name(Resource::ReplicaSet), template_of(pass.object));
+        let TemplateName { name, hash, collisions } = pass.template_name(Resource::ReplicaSet);
+        let template = template_of(pass.object);
         // Match by name first, which works even if a webhook has mutated the ReplicaSet's template.
         let found = old
             .iter()
             .position(|set| set.name() == name)
             .or_else(|| old.iter().position(|set| template_of(set) == template));
         let new = found.map(|index| old.remove(index));
-        Some(Self { old, new, name: new.map_or(name, |new| new.name().to_owned()), hash })
+        let name = new.map_or(name, |new| new.name().to_owned());
+        Some(Self { old, new, name, hash, collisions })
     }
 
     fn all(&self) -> impl Iterator<Item = &'a Object> {
@@ -71,12 +75,13 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
 
     let mut creates = false;
     if !deployment.is_deleted {
-        if !scale(deployment, &bounds, &sets, &mut sizes) && !is_paused {
+        let is_scaling = scale(deployment, &bounds, &sets, &mut sizes);
+        if !is_scaling && !is_paused {
             sizes.resize(sets.old.len() + 1, ReplicaCounts::default());
             creates = bounds.step(&mut sizes) && sets.new.is_none();
         }
         for (set, size) in sets.all().zip(&sizes) {
-            update_set(pass, &sets, set, size.replicas);
+            update_set(pass, &sets, set, size.replicas, is_scaling);
         }
         if creates {
             create_set(pass, &sets, sizes[sets.old.len()].replicas);
@@ -187,19 +192,27 @@ fn create_set(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>, replicas: i6
     report_scaling(pass, 0, replicas);
 }
 
-fn update_set(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>, set: &Object, replicas: i64) {
+/// Gives a ReplicaSet its revision and size. Its annotations record the Deployment's totals when it
+/// was last resized, or when the Deployment was last scaled (`is_scaling`).
+fn update_set(
+    pass: &mut ReconcilePass<'_>,
+    sets: &ReplicaSets<'_>,
+    set: &Object,
+    replicas: i64,
+    is_scaling: bool,
+) {
     let deployment = pass.object;
     let is_new = set.name() == sets.name;
-    let is_active = replicas > 0 || set.replicas() > 0;
+    let is_resized = replicas != set.replicas() || (is_scaling && replicas > 0);
     let edit = |set: &mut Value| {
         if is_new {
             mark_as_latest_revision(set, deployment, sets.next_revision());
         }
-        if is_active {
+        if is_resized {
             set_replicas(set, deployment, replicas);
         }
     };
-    if (is_new || is_active) && pass.update(set, edit) {
+    if (is_new || is_resized) && pass.update(set, edit) {
         report_scaling(pass, set.replicas(), replicas);
     }
 }

@@ -39,7 +39,12 @@ pub(super) fn of(
         "conditions": deployment.status().items("conditions"),
     });
 
-    if let Some(condition) = start_or_pause_condition(pass, sets, creates) {
+    let collisions = (creates && sets.collisions > 0).then_some(sets.collisions);
+    status.set("collisionCount", deployment.status().int("collisionCount").max(collisions));
+
+    if !deployment.is_deleted
+        && let Some(condition) = start_or_pause_condition(pass, sets, creates)
+    {
         set_condition(&mut status, condition, &now);
     }
 
@@ -58,6 +63,10 @@ pub(super) fn of(
         ),
     };
     set_condition(&mut status, availability, &now);
+    // A deleted Deployment has no rollout to report on.
+    if deployment.is_deleted {
+        return status;
+    }
 
     if deployment.spec()["progressDeadlineSeconds"] == i32::MAX {
         conditions::remove(&mut status, PROGRESSING);

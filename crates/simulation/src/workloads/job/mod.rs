@@ -16,10 +16,14 @@ use crate::cluster::object::{Object, Resource, count, number};
 use crate::reconcile::conditions;
 use crate::reconcile::expected::IdentifyingFields;
 use crate::workloads::owner::sort_for_deletion;
-use crate::{Cluster, ReconcilePass, Verb, time};
+use crate::{Cluster, Millis, ReconcilePass, Verb, time};
 
 const SUCCEEDING: &str = "SuccessCriteriaMet";
 const FAILING: &str = "FailureTarget";
+/// The shortest back-off while another pod is active. Pods that fail together must all be counted
+/// before one is replaced, as within Kubernetes' ten seconds. `finishedAt` is rounded down, so this
+/// leaves at least a second.
+const BACK_OFF_BESIDE_ACTIVE_PODS: Millis = 2000;
 
 /// Upstream: `syncJob`.
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
@@ -38,13 +42,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     status.set("ready", count(&active, |pod| pod.is_ready()));
     status.set("terminating", terminating);
 
-    if job.is_deleted {
-        pass.set_status(status);
-        return;
-    }
-
     // Reset `startTime` on resume, because `activeDeadlineSeconds` counts from the latest start.
     if !spec.flag("suspend")
+        && !job.is_deleted
         && (!status.has("startTime") || (conditions::is_true(&status, "Suspended")))
     {
         status.set("startTime", pass.timestamp());
@@ -52,7 +52,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
 
     let verdict = success_or_failure_condition(pass, &status, &tally, &pods);
     let mut event = None;
-    if verdict.is_none() || !spec.flag("suspend") {
+    if !job.is_deleted && (verdict.is_none() || !spec.flag("suspend")) {
         event = suspend_or_resume(pass, &mut status);
     }
     if let Some(verdict) = &verdict {
@@ -67,6 +67,10 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         && let Some((reason, message)) = event
     {
         pass.event(reason, message);
+    }
+    // A deleted Job can still end, but leaves its pods to the garbage collector.
+    if job.is_deleted {
+        return;
     }
     for pod in &tally.counted {
         remove_job_finalizer(pass, pod);
@@ -272,7 +276,9 @@ fn create_pods(
 ) {
     let job = pass.object;
     let spec = pass.object.spec();
-    if !retries::has_backoff_limit_per_index(job) && is_backing_off(pass, pods) {
+    let has_active = pods.iter().any(|pod| pod.is_active());
+    let shortest_back_off = if has_active { BACK_OFF_BESIDE_ACTIVE_PODS } else { 0 };
+    if !retries::has_backoff_limit_per_index(job) && is_backing_off(pass, pods, shortest_back_off) {
         return;
     }
 
@@ -288,7 +294,7 @@ fn create_pods(
 
     for index in free {
         let predecessor = tally.predecessors.get(&index).copied();
-        if predecessor.is_some_and(|pod| retries::is_backing_off(pass, pod)) {
+        if predecessor.is_some_and(|pod| retries::is_backing_off(pass, pod, shortest_back_off)) {
             continue;
         }
         if !pass.may_create(Resource::Pod) {
@@ -320,7 +326,7 @@ pub(crate) fn identifying_fields(pod: &Value) -> IdentifyingFields {
 
 /// Whether the Job must wait with its next pod. The back-off grows with the failures since the last
 /// success.
-fn is_backing_off(pass: &mut ReconcilePass<'_>, pods: &[&Object]) -> bool {
+fn is_backing_off(pass: &mut ReconcilePass<'_>, pods: &[&Object], shortest: Millis) -> bool {
     let job = pass.object;
     let ends = |phase: &'static str| {
         pods.iter()
@@ -330,7 +336,13 @@ fn is_backing_off(pass: &mut ReconcilePass<'_>, pods: &[&Object]) -> bool {
     let Some(last_failure) = ends("Failed").max() else { return false };
     let last_success = ends("Succeeded").max();
     let failures = count(ends("Failed"), |end| Some(end) > last_success);
-    !pass.has_waited(last_failure, time::backoff(failures))
+    !pass.has_waited(last_failure, time::backoff(failures).max(shortest))
+}
+
+/// Whether a finalizer other than the Job's own can hold up the deletion of one of its pods.
+pub(crate) fn has_held_pods(cluster: &Cluster, job: &Object) -> bool {
+    let mut pods = cluster.owned(Resource::Pod, job);
+    pods.any(|pod| pod.summary.finalizers.iter().any(|finalizer| finalizer != FINALIZER))
 }
 
 /// Whether a pod still has the job-tracking finalizer, although its Job is gone, deleted or

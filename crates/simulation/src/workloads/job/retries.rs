@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::policies::{self, PodFailureAction};
 use crate::cluster::object::{Object, number};
-use crate::{ReconcilePass, time};
+use crate::{Millis, ReconcilePass, time};
 
 pub(super) const COUNTED: &str = "batch.kubernetes.io/job-index-failure-count";
 const IGNORED: &str = "batch.kubernetes.io/job-index-ignored-failure-count";
@@ -39,8 +39,9 @@ pub(super) fn is_last_attempt(job: &Object, pod: &Object) -> bool {
 }
 
 /// Whether it is still too early to replace this failed pod.
-pub(super) fn is_backing_off(pass: &mut ReconcilePass<'_>, pod: &Object) -> bool {
-    !pass.has_waited(pod.pod.finished.unwrap_or(0), time::backoff(earlier_failures(pod) + 1))
+pub(super) fn is_backing_off(pass: &mut ReconcilePass<'_>, pod: &Object, shortest: Millis) -> bool {
+    let back_off = time::backoff(earlier_failures(pod) + 1).max(shortest);
+    !pass.has_waited(pod.pod.finished.unwrap_or(0), back_off)
 }
 
 /// Writes the index's failure counts into a new pod's annotations: the counts of `predecessor`,

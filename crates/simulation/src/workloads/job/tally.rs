@@ -41,9 +41,13 @@ impl<'a> JobPodCounts<'a> {
     /// Counts the newly ended pods, and records them in the Job's `status`.
     /// Upstream: `trackJobStatusAndRemoveFinalizers`.
     pub(super) fn update(job: &Object, pods: &[&'a Object], status: &mut Value) -> Self {
-        let fails_when_deleted = job.spec()["podReplacementPolicy"] != "Failed";
+        let fails_when_deleted =
+            job.spec()["podReplacementPolicy"] != "Failed" || conditions::is_true(status, FAILING);
         let has_outcome = |pod: &&Object| {
-            (pod.has_ended || (pod.is_deleted && fails_when_deleted)) && has_job_finalizer(pod)
+            // A pod that is deleted together with its Job has not failed.
+            (pod.has_ended || (pod.is_deleted && fails_when_deleted))
+                && has_job_finalizer(pod)
+                && !(pod.is_deleted && job.is_deleted)
         };
         let listed: BTreeSet<_> = status[UNCOUNTED].texts("failed").into_iter().collect();
         let (successes, failures): (Vec<&Object>, Vec<_>) = pods
