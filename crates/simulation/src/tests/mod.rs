@@ -9,6 +9,7 @@ mod hard_rules;
 mod job_failures;
 mod large;
 mod limits;
+mod lost_claims;
 mod missing_config;
 mod named_containers;
 mod nodes;

@@ -115,10 +115,6 @@ fn allowed_nodes(class: &Object) -> Option<Value> {
 pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
     let cluster = pass.cluster;
     let claim = pass.object;
-    if claim.is_deleted {
-        return;
-    }
-
     if let Some(volume) = bound_or_prebound_volume(cluster, claim) {
         // Unless the claim sets `volumeName`, bind only if the VolumeAttributesClass matches. This
         // applies even to a volume that was provisioned for this claim.
@@ -129,11 +125,7 @@ pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
     }
 
     if claim.annotation(BIND_COMPLETED).is_some() {
-        pass.set_status(json!({ "phase": "Lost" }));
-        return pass.warn(
-            "ClaimLost",
-            "The claim's PersistentVolume is gone, or is bound to another claim",
-        );
+        return report_lost(pass);
     }
 
     let selected = claim.annotation(SELECTED_NODE);
@@ -184,6 +176,25 @@ pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
             format!("storageclass.storage.k8s.io {:?} not found", class_name(claim)),
         );
     }
+}
+
+/// Marks a claim whose volume is gone, or belongs to another claim. Upstream: `syncBoundClaim`.
+fn report_lost(pass: &mut ReconcilePass<'_>) {
+    let (reason, message) = match pass.object.spec().text("volumeName") {
+        "" => (
+            "ClaimLost",
+            "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!",
+        ),
+        name if pass.cluster.get(Resource::Volume, "", name).is_none() => {
+            ("ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!")
+        }
+        _ => (
+            "ClaimMisbound",
+            "Two claims are bound to the same volume, this one is bound incorrectly",
+        ),
+    };
+    pass.set_status(json!({ "phase": "Lost" }));
+    pass.warn(reason, message);
 }
 
 /// Says why the claim cannot have the volume that it names. As in Kubernetes, a volume that does not
@@ -390,12 +401,15 @@ fn attributes_class_error(cluster: &Cluster, name: &str, driver: &str) -> Option
 
 /// Returns the volume that is bound or pre-bound to this claim, through the claim's `volumeName` or
 /// the volume's `claimRef`. If only one of them names the other, and not by uid, the volume must
-/// also satisfy the claim.
+/// also satisfy the claim. A claim that has been bound takes back its volume whatever that is like,
+/// but only if the volume is free or has the claim's uid.
 pub(crate) fn bound_or_prebound_volume<'a>(
     cluster: &'a Cluster,
     claim: &Object,
 ) -> Option<&'a Object> {
+    let was_bound = claim.annotation(BIND_COMPLETED).is_some();
     let is_for_claim = |volume: &&Object| match volume.spec()["claimRef"].text("uid") {
+        "" if was_bound => !volume.spec().has("claimRef"),
         "" => match claim_of(volume) {
             // A claim and a volume that name each other are bound even if they do not fit.
             Some(named) if claim.spec().has("volumeName") => named == claim.id,
@@ -405,6 +419,7 @@ pub(crate) fn bound_or_prebound_volume<'a>(
         uid => uid == claim.uid(),
     };
     match claim.spec().text("volumeName") {
+        "" if was_bound => None,
         "" => cluster.find(&Index::Claimed(claim.id.clone())).find(is_for_claim),
         name => cluster.get(Resource::Volume, "", name).filter(is_for_claim),
     }
