@@ -33,11 +33,11 @@ fn tolerated_time(cluster: &Cluster, pod: &Object) -> Option<Millis> {
 /// Evicts a pod when its `tolerationSeconds` expire. The timer starts when the controller first
 /// sees the taint, and a server restart resets it. A running timer is never adjusted, but is
 /// cancelled if the taint is removed or tolerated forever. If a taint is not tolerated at all, the
-/// pod is evicted at once.
+/// pod is evicted at once. A pod that is being deleted already only gets the condition.
 /// Upstream: `processPodOnNode`.
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let pod = pass.object;
-    if pod.is_deleted {
+    if pod.is_deleted && conditions::find(pod.status(), TARGET).text("reason") == BY_TAINT {
         return;
     }
     let named = || format!("Pod {}/{}", pod.id.namespace, pod.name());
@@ -54,7 +54,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         let message = "Taint manager: deleting due to NoExecute taint";
         pass.set_status(disruption_target_status(pass, BY_TAINT, message));
         pass.event_once(REASON, format!("Marking for deletion {}", named()));
-        pass.delete(Verb::Delete, pod);
+        if !pod.is_deleted {
+            pass.delete(Verb::Delete, pod);
+        }
     }
 }
 

@@ -198,3 +198,21 @@ fn gt_and_lt_compare_the_value_of_a_taint_as_a_number() {
         assert_eq!(model.pod_names(), expected, "{is_on} {value}");
     }
 }
+
+#[test]
+fn a_taint_marks_a_pod_that_is_being_deleted() {
+    let mut model = ClusterModel::new(0);
+    let pod = model.add_tolerating_pod("a", &[]);
+    model.wait(1000);
+    model.delete_but_keep(&pod);
+    model.taint(&["a"]);
+    model.settle(&|_| ());
+    let condition = conditions::find(model.status(&pod), "DisruptionTarget");
+    assert_eq!(condition["reason"], "DeletionByTaintManager");
+
+    // The condition is written once, and keeps the generation of that time.
+    let marked = condition.clone();
+    model.edit(&pod, |pod| pod["spec"]["containers"][0]["image"] = "new".into());
+    model.wait(1000);
+    assert_eq!(*conditions::find(model.status(&pod), "DisruptionTarget"), marked);
+}
