@@ -15,7 +15,7 @@ use crate::{ReconcilePass, Verb, time};
 /// The type of the only Secrets that the simulation reads.
 pub const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
 pub(crate) const ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
-const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
+pub(crate) const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
 /// How long a new token Secret is kept although its ServiceAccount does not exist. Tools create
 /// both objects at the same time, so the Secret may arrive first.
 const GRACE_SECONDS: i64 = 3;

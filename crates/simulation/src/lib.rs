@@ -9,6 +9,7 @@
 mod cluster;
 pub mod config;
 pub mod credentials;
+mod deleted_tokens;
 mod hashing;
 mod kubelet;
 mod network;
@@ -124,6 +125,7 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     ControllerManager Pod "disruption-controller" ["disruption"] eviction::clear_stale_disruption_target where eviction::is_undeleted_disruption_target;
     ControllerManager Pod "ephemeral-volume-controller" as "ephemeral_volume" ["ephemeral-volume"] ephemeral::sync where ephemeral::needs_claims;
     ControllerManager Pod "node-controller" ["nodelifecycle", "node-lifecycle"] outage::sync where outage::is_ready_on_down_node;
+    ControllerManager ServiceAccount "tokens-controller" ["serviceaccount-token"] deleted_tokens::remove_names;
 };
 
 impl Controller {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use auth::User;
 use auth::component_users::{certificate_user, controller_user};
 use auth::user::NODES_GROUP;
-use simulation::{Controller, Program, Resource};
+use simulation::{Controller, Program};
 
 /// Caps the cache of kubelet identities, which would otherwise keep those of deleted nodes. A full
 /// cache is cleared, and identities are rebuilt on demand.
@@ -26,7 +26,7 @@ impl UserCache {
             Program::Kubelet | Program::Heartbeat => self.kubelet(node.unwrap_or_default()),
             Program::Scheduler => self.program("system:kube-scheduler"),
             // The token controller issues service account tokens, so it cannot depend on one.
-            Program::ControllerManager if controller.resource == Resource::Secret => {
+            Program::ControllerManager if controller.is_named("serviceaccount-token") => {
                 self.program("system:kube-controller-manager")
             }
             Program::ControllerManager | Program::Provider => self.account(controller.account),

@@ -28,6 +28,7 @@ use self::references::References;
 
 use crate::config::{ConfigStore, Suppliers};
 use crate::credentials::Signer;
+use crate::deleted_tokens::{self, DeletedTokens};
 use crate::nodes::{allocatable, system_info};
 use crate::scheduler::devices::DeviceClaims;
 use crate::scheduler::verdicts::SchedulerCache;
@@ -72,6 +73,7 @@ pub struct Cluster {
     pub(crate) device_claims: DeviceClaims,
     /// The read-only objects, such as CSINodes and PodGroups.
     pub(crate) references: References,
+    pub(crate) deleted_tokens: DeletedTokens,
     pub(crate) parsed: ParsedQueue,
     pub(crate) verdicts: AssertUnwindSafe<Mutex<SchedulerCache>>,
     index: BTreeMap<Index, IndexMembers>,
@@ -163,8 +165,10 @@ impl Cluster {
             (!awaits_node && this.unreserve(id, is_room), this.store(id, new))
         });
 
+        let account = old.as_deref().and_then(|old| deleted_tokens::track(self, old));
         let new = self.object(id);
         let mut affected = affected::by_change(self, old.as_deref(), new);
+        affected.ids.extend(account);
         let is_only_bound = old.zip(new).is_some_and(|(old, new)| {
             !new.node().is_empty() && !new.has_ended && old.labels() == new.labels()
         });

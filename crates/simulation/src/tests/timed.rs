@@ -268,6 +268,28 @@ fn a_new_token_secret_waits_a_moment_for_its_account() {
 }
 
 #[test]
+fn only_a_deleted_token_leaves_the_secrets_of_its_account() {
+    let mut model = ClusterModel::new(5);
+    model.cluster.signer.0 = Some(Arc::new(FakeSigner));
+    let account = model.add(Resource::ServiceAccount, "robot", &Value::Null);
+    let listed = json!([{ "name": "token" }, { "name": "absent" }]);
+    model.edit(&account, |account| account.set("secrets", listed.clone()));
+    let metadata =
+        json!({ "namespace": "n", "name": "token", "annotations": { ACCOUNT_NAME: "robot" } });
+    model.create(Resource::Secret, json!({ "metadata": metadata, "type": TOKEN_TYPE }));
+    model.settle(&|_| ());
+
+    model.delete(&Resource::Secret.id("n", "token"), false);
+    model.settle(&|_| ());
+    assert_eq!(model.cluster.value(&account).unwrap()["secrets"], json!([{ "name": "absent" }]));
+
+    // The deletion is forgotten, so the name can be listed again before its Secret exists.
+    model.edit(&account, |account| account.set("secrets", listed.clone()));
+    model.settle(&|_| ());
+    assert_eq!(model.cluster.value(&account).unwrap()["secrets"], listed);
+}
+
+#[test]
 fn a_replaced_job_is_deleted_in_the_background_unless_finalizers_hold_its_pods() {
     for (finalizers, expected) in
         [(&[][..], Verb::DeleteBackground), (&["example.com/hold"], Verb::DeleteForeground)]
