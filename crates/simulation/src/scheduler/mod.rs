@@ -5,6 +5,7 @@ pub(crate) mod census;
 mod csi;
 pub(crate) mod devices;
 pub(crate) mod disks;
+mod filters;
 mod mounts;
 mod node_features;
 pub(crate) mod peers;
@@ -17,13 +18,12 @@ pub(crate) mod verdicts;
 pub(crate) mod waiting;
 mod zone;
 
-use std::collections::BTreeMap;
-
 use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::json;
 use tuning::Tunable;
 
+use self::filters::{NodeFilters, allocatable, taint_or_label_mismatch};
 use self::mounts::VolumeFilter;
 use self::peers::AffinityAndSpreadFilter;
 use self::placement::NodeConstraints;
@@ -40,10 +40,6 @@ pub use self::waiting::{Offer, Round};
 
 const CLAIM_TAKEN: &str =
     "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode";
-
-/// How many `Insufficient …` reasons are reported per node. A pod can request tens of thousands of
-/// different resources.
-const SHORTAGES_MAX: usize = 10;
 
 /// If a pod requires a label that at most this many nodes have, only those nodes are tried.
 const FEW_NODES: Tunable = Tunable::new(16).at_least(0);
@@ -193,9 +189,7 @@ fn choose_node<'a>(
 
     let peers = AffinityAndSpreadFilter::new(cluster, pod, &demands, &mut verdicts.census);
     let mounts = VolumeFilter::new(cluster, claims);
-    let unschedulable_reasons = |node: &Object| {
-        unschedulable_reasons(cluster, pod, node, &demands, &mounts, &peers, &repelled)
-    };
+    let filters = NodeFilters { cluster, pod, demands: &demands, mounts, peers, repelled };
     let selected = claims.iter().find_map(|claim| claim.annotation(volume::SELECTED_NODE));
     let selected = selected.and_then(|name| cluster.get(Resource::Node, "", name));
     let others: Box<dyn Iterator<Item = &Object>> = match shortlist_nodes(cluster, &demands) {
@@ -212,12 +206,7 @@ fn choose_node<'a>(
     let candidates = selected.map(|node| (node, 0)).into_iter().chain(others);
     for (tried, (node, siblings)) in candidates.enumerate() {
         let is_better = best.is_none_or(|(_, fewest)| siblings < fewest);
-        // Check pod affinity and topology spread first. This is the cheapest check, and it fails
-        // often: the nodes that it rejects stay empty, so every pod tries them first.
-        if is_better
-            && peers.unschedulable_reason(node).is_none()
-            && unschedulable_reasons(node).is_empty()
-        {
+        if is_better && filters.fits(node) {
             match demands.tolerated_time(placement::evicting_taints(node)) {
                 None => best = Some((node, siblings)),
                 Some(_) => evicting = evicting.or(Some(node)),
@@ -228,8 +217,7 @@ fn choose_node<'a>(
         }
     }
     best.map(|(node, _)| node).or(evicting).ok_or_else(|| {
-        let why =
-            summarize_reasons(cluster.list(Resource::Node, "").flat_map(unschedulable_reasons));
+        let why = filters.explain_failure();
         if claims.is_empty() {
             verdicts.cache_failure(needs, why.clone());
         }
@@ -273,103 +261,6 @@ fn suitable_nodes<'a>(
         }
         Some(node)
     })
-}
-
-/// Builds the message that says how many nodes were ruled out for each reason.
-fn summarize_reasons(unschedulable_reasons: impl Iterator<Item = String>) -> String {
-    let mut reasons = BTreeMap::<String, usize>::new();
-    unschedulable_reasons.for_each(|reason| *reasons.entry(reason).or_default() += 1);
-    let mut reasons: Vec<_> =
-        reasons.iter().map(|(reason, nodes)| format!("{nodes} {reason}")).collect();
-    reasons.sort();
-    if reasons.is_empty() {
-        "no nodes available to schedule pods".to_owned()
-    } else {
-        reasons.join(", ")
-    }
-}
-
-/// Returns why a cordon, a taint or the node's labels rule out the pod. Other pods do not affect
-/// this.
-fn taint_or_label_mismatch(node: &Object, demands: &NodeConstraints<'_>) -> Option<&'static str> {
-    if node.spec().flag("unschedulable")
-        && !demands.tolerates_taint("node.kubernetes.io/unschedulable", "NoSchedule", "")
-    {
-        Some("were unschedulable")
-    } else if !demands.tolerates_node_taints(node, &placement::BLOCKING) {
-        Some("had untolerated taint(s)")
-    } else if !demands.selects_node(node) {
-        Some("didn't match Pod's node affinity/selector")
-    } else {
-        None
-    }
-}
-
-/// Returns the reasons from the first filter that rejects this node. Empty if the pod fits.
-fn unschedulable_reasons(
-    cluster: &Cluster,
-    pod: &Object,
-    node: &Object,
-    demands: &NodeConstraints<'_>,
-    mounts: &VolumeFilter<'_>,
-    peers: &AffinityAndSpreadFilter<'_>,
-    repelled: &AntiAffinityFilter<'_>,
-) -> Vec<String> {
-    let reason = if let Some(reason) = taint_or_label_mismatch(node, demands) {
-        reason
-    } else if has_host_port_conflict(cluster, pod, node) {
-        "didn't have free ports for the requested pod ports"
-    } else if has_disk_conflict(cluster, pod, node) {
-        "had no available disk"
-    } else if let Some(why) = mounts.unschedulable_reason(node) {
-        return vec![why];
-    } else if !zone::node_matches_volumes(cluster, pod, node) {
-        "had no available volume zone"
-    } else if let Some(reason) =
-        peers.unschedulable_reason(node).or_else(|| repelled.unschedulable_reason(node))
-    {
-        reason
-    } else if !RequirementHashes::of(pod).features.are_supported_by(node, cluster.features) {
-        "didn't match Pod's required features"
-    } else {
-        return insufficient_resources(cluster, pod, node);
-    };
-    vec![format!("node(s) {reason}")]
-}
-
-fn has_host_port_conflict(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
-    let wanted = &pod.pod.host_ports;
-    !wanted.is_empty()
-        && cluster
-            .find(&Index::Running(node.name().to_owned()))
-            .any(|other| wanted.conflicts_with(&other.pod.host_ports))
-}
-
-fn has_disk_conflict(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
-    let wanted = &pod.pod.disks;
-    !wanted.is_empty()
-        && cluster
-            .find(&Index::Running(node.name().to_owned()))
-            .any(|other| wanted.conflicts_with(&other.pod.disks))
-}
-
-fn allocatable(node: &Object, resource: &str) -> Quantity {
-    Quantity::of(node.status().member("allocatable").member(resource))
-}
-
-fn insufficient_resources(cluster: &Cluster, pod: &Object, node: &Object) -> Vec<String> {
-    let key = Index::Running(node.name().to_owned());
-    let is_full = Quantity::of_count(cluster.find(&key).len() + 1) > allocatable(node, "pods");
-    let lacking = pod.requests().iter().filter(|&&(ref resource, requested)| {
-        let taken = cluster.find(&key).filter_map(|pod| pod.request(resource));
-        requested > Quantity::ZERO
-            && taken.fold(requested, Quantity::plus) > allocatable(node, resource)
-    });
-    lacking
-        .take(SHORTAGES_MAX)
-        .map(|(resource, _)| format!("Insufficient {resource}"))
-        .chain(is_full.then(|| "Too many pods".to_owned()))
-        .collect()
 }
 
 fn warn_about_unsimulated_features(pass: &mut ReconcilePass<'_>) {

@@ -64,6 +64,19 @@ impl<'a> NodeConstraints<'a> {
         fields.required_values().next().map(|(_, name)| name)
     }
 
+    /// The only nodes that the affinity can match, if each of its terms names one.
+    /// Upstream: `NodeAffinity.PreFilter`.
+    pub(crate) fn named_nodes(&self) -> Option<BTreeSet<&str>> {
+        let terms = self.affinity.0.as_ref().filter(|terms| !terms.is_empty())?;
+        let mut nodes = BTreeSet::new();
+        for [_, fields] in terms {
+            let mut names = fields.required_values().map(|(_, name)| name);
+            let first = names.next()?;
+            nodes.extend(names.all(|name| name == first).then_some(first));
+        }
+        Some(nodes)
+    }
+
     /// Whether the pod tolerates all of the node's taints that have one of `effects`. A taint
     /// counts as not tolerated if its first matching toleration has `tolerationSeconds: 0`.
     /// Otherwise the pod would be evicted immediately, and its replacement would be scheduled to

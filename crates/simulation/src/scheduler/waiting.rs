@@ -1,9 +1,5 @@
 //! The scheduler's queue. It decides the order in which pending pods are retried, and how often
 //! their `Unschedulable` message is updated.
-//!
-//! The message can differ from kube-scheduler's. For example, if a node has insufficient resources
-//! and also fails a volume, topology spread or pod affinity check, the simulation reports that
-//! check, while kube-scheduler reports the resources.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -5,6 +5,7 @@ use serde_json::json;
 
 use super::{ClusterModel, PARSED};
 use crate::reconcile::conditions;
+use crate::scheduler::placement::REQUIRED;
 use crate::{Resource, new_node};
 
 #[test]
@@ -59,4 +60,31 @@ fn adding_nodes_causes_few_writes_and_one_event_per_pending_pod() {
     model.edit(&Resource::Node.id("", "node-0"), |it| it["metadata"]["labels"].set("pool", "gpu"));
     model.wait(1);
     assert_eq!(model.ready_pods(), 6);
+}
+
+#[test]
+fn the_message_names_the_first_check_that_each_node_fails() {
+    let spread =
+        json!([{ "maxSkew": 1, "topologyKey": "rack", "whenUnsatisfiable": "DoNotSchedule" }]);
+    let pinned = |names: &[&str]| {
+        let fields = names
+            .iter()
+            .map(|it| json!({ "key": "metadata.name", "operator": "In", "values": [it] }));
+        let terms = json!([{ "matchFields": Vec::from_iter(fields) }]);
+        json!({ "affinity": { "nodeAffinity": { REQUIRED: { "nodeSelectorTerms": terms } } } })
+    };
+    for (mut spec, expected) in [
+        (json!({ "topologySpreadConstraints": spread }), "4 Insufficient cpu"),
+        (
+            pinned(&["node-1"]),
+            "1 Insufficient cpu, 3 node(s) didn't satisfy plugin(s) [NodeAffinity]",
+        ),
+        (pinned(&["node-1", "node-2"]), "pod affinity terms conflict"),
+    ] {
+        let mut model = ClusterModel::new(0);
+        let resources = json!({ "requests": { "cpu": "1000" } });
+        spec.set("containers", json!([{ "name": "c", "resources": resources }]));
+        let pod = model.add_pod("a", spec);
+        model.assert_unschedulable(&pod, &format!("0/4 nodes are available: {expected}."));
+    }
 }
