@@ -10,7 +10,7 @@ use crate::ReconcilePass;
 use crate::cluster::Index;
 use crate::cluster::object::Resource;
 use crate::kubelet::container_stage::{CRASHING, NEVER_RAN};
-use crate::kubelet::{failed_pull, invalid_image};
+use crate::kubelet::{DEADLINE_EXCEEDED, failed_pull, invalid_image};
 
 /// If a pod's owner has more pods than this, the pod's containers get start and stop events only
 /// with `--simulate-pod-events`. Those events double the writes of a rollout. The pods of a
@@ -31,6 +31,11 @@ pub(crate) fn add_for_status(pass: &mut ReconcilePass<'_>, status: &Value) {
         return;
     }
 
+    let is_past_deadline = status["phase"] == "Failed" && status["reason"] == DEADLINE_EXCEEDED;
+    if is_past_deadline {
+        pass.event_once(DEADLINE_EXCEEDED, status.text("message"));
+    }
+
     for list in ["initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"] {
         for (index, new) in status.items(list).iter().enumerate().take(CONTAINERS_MAX) {
             let old = &pod.status()[list][index];
@@ -45,7 +50,8 @@ pub(crate) fn add_for_status(pass: &mut ReconcilePass<'_>, status: &Value) {
                 pass.event_on_success("Killing", why);
             }
 
-            if pod.is_deleted && old["state"].has("running") {
+            failed_pull::add_events(pass, old, new);
+            if (pod.is_deleted || is_past_deadline) && old["state"].has("running") {
                 pass.event_once("Killing", format!("Stopping container {name}"));
             } else if !pod.is_deleted && has_run(new) && (is_replaced || !has_run(old)) {
                 add_for_start(pass, new);

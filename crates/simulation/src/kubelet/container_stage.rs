@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use api::json::Fields;
+use features::Features;
 use serde_json::Value;
 
 use crate::cluster::object::number;
@@ -157,6 +158,16 @@ impl<'a> Container<'a> {
 
     pub(crate) fn fails_startup_probe(&self) -> bool {
         self.broken_probe.is_some_and(|probe| probe.is_startup)
+    }
+
+    /// Which probe keeps this container unready, and why. Without a probe, a kubelet says nothing.
+    fn probe_failure(&self, features: Features) -> Option<String> {
+        if let Some(probe) = self.broken_probe {
+            return Some(probe.message(features));
+        }
+        let probes = [("readinessProbe", "Readiness"), ("startupProbe", "Startup")];
+        let (_, kind) = probes.into_iter().find(|(field, _)| self.spec.has(field))?;
+        Some(format!("{kind} probe failed: the simulated state is unready"))
     }
 
     pub(crate) fn name(&self) -> &'a str {
@@ -527,10 +538,12 @@ fn warn_about_failures(pass: &mut ReconcilePass<'_>, containers: &[Container<'_>
         invalid_image::warn(pass, container.spec);
     }
 
-    let running = containers.iter().filter(|it| matches!(it.stage, ContainerStage::Running { .. }));
-    let probes = running.filter_map(|it| Some((it.name(), it.broken_probe?)));
-    for (name, probe) in probes.take(MISTAKE_EVENTS_MAX) {
-        pass.warn_about_container(name, "Unhealthy", probe.message(pass.cluster.features));
+    let features = pass.cluster.features;
+    let unready =
+        containers.iter().filter(|it| it.stage == ContainerStage::Running { ready: false });
+    let probes = unready.filter_map(|it| Some((it.name(), it.probe_failure(features)?)));
+    for (name, message) in probes.take(MISTAKE_EVENTS_MAX) {
+        pass.warn_about_container(name, "Unhealthy", message);
     }
 
     let missing = containers.iter().filter_map(|it| match it.stage {

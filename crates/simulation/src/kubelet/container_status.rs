@@ -1,19 +1,23 @@
 //! Builds the statuses of a pod's containers.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use api::json::Fields;
+use api::time::go_duration;
 use features::Gate;
 use serde_json::{Value, json};
 
-use crate::ReconcilePass;
 use crate::cluster::object::{Object, number};
 use crate::config::{awaited, missing};
 use crate::kubelet::container_stage::{
     self, CONFIG_ERROR, CRASHING, CREATING, Container, ContainerRole, ContainerStage, Exit,
     INITIALIZING, MISTAKE_EVENTS_MAX, NEVER_RAN,
 };
-use crate::kubelet::{container_id, failed_pull, invalid_image, non_root, resize};
+use crate::kubelet::{
+    container_id, failed_pull, invalid_image, non_root, pod_in_messages, resize, run_details,
+};
+use crate::{ReconcilePass, time};
 
 /// Sets the statuses of the init and the regular containers. `suffix` is for their IDs.
 pub(crate) fn set_all(
@@ -163,7 +167,7 @@ fn for_stage(
     let old_state = old.member("state");
     let restarts = number(old, "restartCount");
     let mut status = json!({
-        "name": spec["name"], "image": image, "imageID": "",
+        "name": spec["name"], "image": image,
         "lastState": old["lastState"], "restartCount": restarts,
         "started": matches!(stage, ContainerStage::Running { .. }),
     });
@@ -197,8 +201,11 @@ fn for_stage(
                 status.set("restartCount", restarts + i64::from(is_restart));
                 status.set("lastState", crash);
             }
-            let message = "back-off restarting failed container";
-            json!({ "waiting": { "reason": CRASHING, "message": message } })
+            if is_restart || old_state["waiting"]["reason"] != CRASHING {
+                crash_loop_state(pod, spec.text("name"), number(&status, "restartCount"))
+            } else {
+                old_state.clone()
+            }
         }
         ContainerStage::Ended(_) if old_state.has("terminated") => old_state.clone(),
         ContainerStage::Ended(exit) => terminated(exit, id, old, now),
@@ -209,7 +216,17 @@ fn for_stage(
         } }),
     };
     status.set("state", state);
+    run_details::set(&mut status, spec, old);
     status
+}
+
+/// The message has the back-off after this many restarts, rounded up to whole seconds.
+fn crash_loop_state(pod: &Object, container: &str, restarts: i64) -> Value {
+    let seconds = time::backoff(restarts).unsigned_abs().div_ceil(1000);
+    let delay = go_duration(Duration::from_secs(seconds));
+    let pod = pod_in_messages(pod);
+    let message = format!("back-off {delay} restarting failed container={container} pod={pod}");
+    json!({ "waiting": { "reason": CRASHING, "message": message } })
 }
 
 fn started_at<'a>(old: &'a Value, now: &'a Value) -> &'a Value {

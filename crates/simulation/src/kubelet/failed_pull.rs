@@ -62,6 +62,17 @@ pub(crate) fn warn(pass: &mut ReconcilePass<'_>, container: &Value, reason: Opti
     pass.warn_about_container(name, "Failed", format!("Error: {}", reason.unwrap_or(FAILED)));
 }
 
+/// Adds the Normal event of a container that has just begun to fail its pull, or to back off.
+pub(crate) fn add_events(pass: &mut ReconcilePass<'_>, old: &Value, new: &Value) {
+    let Some(image) = awaited_image(new).filter(|_| new["state"] != old["state"]) else { return };
+    let (reason, doing) = match new["state"]["waiting"].text("reason") {
+        FAILED => ("Pulling", "Pulling"),
+        BACKING_OFF => ("BackOff", "Back-off pulling"),
+        _ => return,
+    };
+    pass.container_event_once(new.text("name"), reason, format!("{doing} image \"{image:.500}\""));
+}
+
 /// Moves containers from `ErrImagePull` to `ImagePullBackOff` once enough time has passed.
 pub(crate) fn back_off(
     pass: &mut ReconcilePass<'_>,

@@ -11,6 +11,7 @@ mod non_root;
 mod pod_resources;
 mod probe_port;
 pub(crate) mod resize;
+mod run_details;
 
 use std::collections::BTreeSet;
 
@@ -33,6 +34,7 @@ use crate::{Millis, ReconcilePass, Verb, time};
 /// A DELETE with no grace period first sets `deletionTimestamp`, and then removes the pod. The
 /// kubelet waits this long for the second step before it removes the pod itself.
 const REMOVAL_WAIT: Millis = 2000;
+const DEADLINE_EXCEEDED: &str = "DeadlineExceeded";
 /// Each list of containers in a pod's spec, with the matching list in its status.
 pub(crate) const CONTAINER_LISTS: [(&str, &str); 2] =
     [("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")];
@@ -71,7 +73,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     } else if deadline.is_some_and(|deadline| pass.has_reached(deadline)) {
         end_pod(pass, node, &mut status, Exit::KILLED);
         status.set("phase", "Failed");
-        status.set("reason", "DeadlineExceeded");
+        status.set("reason", DEADLINE_EXCEEDED);
         status.set("message", "Pod was active on the node longer than the specified deadline");
     } else if let Some(stopped) = StoppedContainers::of(pass) {
         // With an invalid state, the new image stays unobserved until the state is corrected.
@@ -238,8 +240,11 @@ fn apply_outcome(
 ) {
     let pod = pass.object;
     let mut containers = Container::all(pass, old);
-    if !has_started(pod) && container_stage::await_volumes(pass, &mut containers) {
-        return describe_containers(pass, node, status, &containers, "", Sandbox::NeverCreated);
+    if !has_started(pod) {
+        warn_about_unsimulated_volumes(pass);
+        if container_stage::await_volumes(pass, &mut containers) {
+            return describe_containers(pass, node, status, &containers, "", Sandbox::NeverCreated);
+        }
     }
     container_stage::advance(pass, &mut containers, outcome);
     let starting: Vec<_> =
@@ -256,6 +261,17 @@ fn apply_outcome(
     status.set("phase", container_stage::phase(&containers));
     describe_containers(pass, node, status, &containers, &suffix, Sandbox::Created);
     failed_pull::back_off(pass, status, Some(outcome));
+}
+
+/// A kubelet would wait for these sources of a projected volume, but the pod starts without them.
+fn warn_about_unsimulated_volumes(pass: &mut ReconcilePass<'_>) {
+    let volumes = pass.object.spec().items("volumes");
+    for kind in ["clusterTrustBundle", "podCertificate"] {
+        let mut sources = volumes.iter().flat_map(|it| it.member("projected").items("sources"));
+        if sources.any(|source| source.has(kind) && !source.member(kind).flag("optional")) {
+            pass.warn_not_simulated_if(true, &format!("a projected volume's {kind}"));
+        }
+    }
 }
 
 /// Stops all containers. Those that were running end with `exit`.

@@ -10,7 +10,9 @@ use crate::cluster::object::{Object, number};
 use crate::config::awaited;
 use crate::kubelet::CONTAINER_LISTS;
 use crate::kubelet::container_stage::{CRASHING, CREATING, Exit, INITIALIZING};
-use crate::kubelet::{container_id, container_status, failed_pull, invalid_image, non_root};
+use crate::kubelet::{
+    container_id, container_status, failed_pull, invalid_image, non_root, run_details,
+};
 use crate::reconcile::generation;
 
 /// A pod's status in which the containers with a new image wait to start. It is never written as
@@ -67,6 +69,7 @@ impl<'a> StoppedContainers<'a> {
             let container = &mut status[list][index];
             container.set("containerID", container_id::new(pod, container.text("name"), image));
             container.set("image", image);
+            container.set("imageID", run_details::image_id(image));
             container.set("restartCount", number(container, "restartCount") + 1);
             container.set("state", json!({ "running": { "startedAt": now } }));
         }

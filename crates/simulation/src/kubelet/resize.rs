@@ -39,6 +39,11 @@ pub(crate) fn apply(pass: &mut ReconcilePass<'_>, node: &Object, status: &mut Va
         return;
     }
 
+    if matches!(status.text("phase"), "Succeeded" | "Failed") {
+        conditions::remove(status, PENDING);
+        return;
+    }
+
     let mut resized = status.clone();
     let mut differs = false;
     for (containers, statuses) in CONTAINER_LISTS {

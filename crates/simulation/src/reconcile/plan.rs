@@ -308,6 +308,17 @@ impl<'a> ReconcilePass<'a> {
         self.plan.success_events.push(Event { field_path, ..Event::normal(reason, message) });
     }
 
+    /// Like [`Self::event_once`], about the pod's container with this name.
+    pub(crate) fn container_event_once(
+        &mut self,
+        name: &str,
+        reason: &'static str,
+        message: String,
+    ) {
+        let field_path = self.container_path(name);
+        self.plan.state_events.push(Event { field_path, ..Event::normal(reason, message) });
+    }
+
     /// The `fieldPath` of the pod's container with this name. Upstream: `GenerateContainerRef`.
     fn container_path(&self, name: &str) -> Option<String> {
         let spec = self.object.spec();

@@ -2,6 +2,7 @@
 //! at a time in a seeded order.
 
 mod clock_steps;
+mod container_reports;
 mod containers;
 mod each_container;
 mod evictions;

@@ -43,6 +43,14 @@ fn an_infeasible_resize_stays_pending_until_it_is_reduced() {
 }
 
 #[test]
+fn a_resize_is_no_longer_pending_once_the_pod_has_ended() {
+    let (mut model, [pod, _]) = two_pods();
+    assert_eq!(resize_to(&mut model, &pod, "500"), json!(["Infeasible", "12"]));
+    model.delete_but_keep(&pod);
+    assert_eq!(*conditions::find(model.status(&pod), resize::PENDING), Value::Null);
+}
+
+#[test]
 fn a_pod_keeps_its_old_allocation_while_its_resize_is_pending() {
     let (mut model, [first, second]) = two_pods();
     assert_eq!(resize_to(&mut model, &first, "24"), json!(["Deferred", "12"]));
