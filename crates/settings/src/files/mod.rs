@@ -160,6 +160,16 @@ pub fn object_and_problems<T: Described + DeserializeOwned>(
     Ok((object, repeated_keys.message().into_iter().chain(decoded.problems).collect()))
 }
 
+/// Parses a file without decoding it, for a caller that passes on a changed copy.
+///
+/// # Errors
+///
+/// Also for the faults that the copy would no longer have, such as a repeated key.
+pub fn parse_for_copy(text: &[u8]) -> Result<Tree, String> {
+    let Document { tree, repeated_keys } = parse_document(text)?;
+    repeated_keys.message().map_or(Ok(tree), Err)
+}
+
 fn parse_document(text: &[u8]) -> Result<Document, String> {
     if text.is_empty() {
         return Err("empty config data".to_owned());

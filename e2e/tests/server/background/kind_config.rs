@@ -281,6 +281,18 @@ plugins:
 }
 
 #[test]
+fn a_repeated_key_is_refused_in_a_file_whose_paths_are_translated() {
+    let home = Home::new();
+    home.ok("mkdir files");
+    let plugins = "plugins: [{name: PodSecurity, path: /in/other}]";
+    let head = "apiVersion: apiserver.config.k8s.io/v1\nkind: AdmissionConfiguration";
+    home.write("files/admission", &format!("{head}\n{plugins}\n{plugins}"));
+    let config = with_files("{admission-control-config-file: /in/admission}");
+    home.write("config", &format!("{HEAD}{config}"));
+    home.fails("kind create cluster --config config", r#"key "plugins" already set in map"#);
+}
+
+#[test]
 fn an_image_that_names_no_release_gets_the_default() {
     let home = Home::new();
     let default = create(&home, "", "").1("/version")["minor"].take();

@@ -48,6 +48,15 @@ pub(super) enum FileFormat {
 }
 
 impl FileFormat {
+    /// Parses a file of this format. Only a kubeconfig may have repeated keys.
+    pub(super) fn parse(self, text: &str) -> Result<Value, String> {
+        let tree = match self {
+            Self::Kubeconfig => codec::yaml::parse(text.as_bytes())?,
+            _ => settings::files::parse_for_copy(text.as_bytes())?,
+        };
+        Ok(tree.into_value())
+    }
+
     /// The format of the file that a field names.
     pub(super) fn named_by(self, field: &str) -> Option<Self> {
         match (self, field) {
@@ -154,8 +163,8 @@ impl Mounts {
         }
 
         let source = api::text::read(&mounted).map_err(io(&mounted))?;
-        let parsed = codec::yaml::parse(source.as_bytes());
-        let written = parsed.map_err(|why| FileError::Syntax(mounted.clone(), why))?.into_value();
+        let written =
+            format.parse(&source).map_err(|why| FileError::Syntax(mounted.clone(), why))?;
         let mut content = written.clone();
         self.replace_paths(&mut content, format, &clean(&path.join("..")), cluster)?;
 

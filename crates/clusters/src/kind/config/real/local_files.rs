@@ -219,11 +219,10 @@ impl<'a> LocalFiles<'a> {
 
         // The startup check reports a file that cannot be read or parsed.
         let text = api::text::read(&mounted).ok();
-        let Some(tree) = text.and_then(|text| codec::yaml::parse(text.as_bytes()).ok()) else {
+        let Some(original) = text.and_then(|text| format.parse(&text).ok()) else {
             return Ok(Some(users));
         };
 
-        let original = tree.into_value();
         let mut content = original.clone();
         self.replace_paths(flag, &mut content, format, path.parent().unwrap_or(path))?;
         if content == original {

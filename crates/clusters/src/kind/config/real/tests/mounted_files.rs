@@ -161,6 +161,8 @@ fn files_that_a_file_names_are_found_through_the_mounts() {
     assert_accepted(&folder, &body, "");
     folder.write("files/admission", admission.replace("plugins", "typo: 1, plugins"), 0o600);
     assert_rejected(&folder, &body, "", "files/admission", "unknown field \"typo\"");
+    folder.write("files/admission", admission.replace("plugins", "plugins: [], plugins"), 0o600);
+    assert_rejected(&folder, &body, "", "files/admission", "already set in map");
     folder.write("files/admission", &admission, 0o600);
     fs::remove_file(folder.path("files/k")).unwrap();
     assert_rejected(&folder, &body, "", "files/k", "No such file");
