@@ -196,7 +196,7 @@ async fn an_owner_that_cannot_be_read_keeps_its_dependents() {
 }
 
 #[tokio::test]
-async fn a_damaged_object_fails_its_get_but_can_be_listed_and_deleted() {
+async fn a_damaged_object_fails_its_get_and_update_but_can_be_listed_and_deleted() {
     let directory = tempfile::tempdir().unwrap();
     let (server, mut admin) = start_from(on_disk(&directory)).await;
     assert_eq!(admin.call("POST", CONFIG_MAPS, &named("a")).await.0, 201);
@@ -210,6 +210,7 @@ async fn a_damaged_object_fails_its_get_but_can_be_listed_and_deleted() {
         assert_eq!(code, 500, "{status}");
         assert!(status["message"].as_str().unwrap().ends_with("/default/a is damaged"), "{status}");
     }
+    assert_eq!(admin.call("PUT", &path, &named("a")).await.0, 500);
     assert_eq!(admin.get(CONFIG_MAPS).await.0, 200);
     assert_eq!(admin.call("DELETE", &path, &json!({})).await.0, 200);
     assert_eq!(admin.get(&path).await.0, 404);

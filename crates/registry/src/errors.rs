@@ -12,6 +12,7 @@ use storage::cache::ReadError;
 use tasks::shortage::Shortage;
 use validation::field::ErrorList;
 
+use crate::objects::ObjectEntry;
 use crate::resources::Resource;
 
 /// Builds a 503 with a `Retry-After` of three seconds, which clients retry automatically. Go
@@ -35,6 +36,15 @@ pub fn read(error: &ReadError) -> Status {
         ReadError::Store(error) => storage(error),
     }
     .with_loggable_message()
+}
+
+/// Fails for the placeholder of a stored value that cannot be read, which alone has no name.
+pub fn unless_unreadable(entry: ObjectEntry) -> Result<ObjectEntry, Status> {
+    if entry.object.metadata.name.is_empty() {
+        let why = format!("the stored value of {} is damaged", entry.key.as_str());
+        return Err(storage(&storage::Error::Corrupt(why)));
+    }
+    Ok(entry)
 }
 
 /// Converts a storage error to a Status. The store quotes no values, so its message may be logged.

@@ -138,11 +138,7 @@ impl ResourceRequest {
         let key = self.resource.key(&self.namespace, &self.name);
         let found = self.store.cache.get(&key, freshness).await;
         let found = found.map_err(|error| errors::read(&error))?;
-        // Only the placeholder for a value that cannot be read has no name.
-        if found.as_ref().is_some_and(|entry| entry.object.metadata.name.is_empty()) {
-            let why = format!("the stored value of {key} is damaged");
-            return Err(errors::storage(&storage::Error::Corrupt(why)));
-        }
+        let found = found.map(errors::unless_unreadable).transpose()?;
         let found = self.convert_to_served_version(found.into_iter().collect()).await?.pop();
         found.ok_or_else(|| Status::not_found(self.resource.group_resource(), &self.name))
     }

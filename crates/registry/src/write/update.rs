@@ -178,11 +178,11 @@ impl<'c> WriteContext<'c> {
             return Ok(UpdateBase { existing, may_be_stale: true, unparsed_list: None });
         }
         let missing = || Status::not_found(self.resource.group_resource(), self.name);
-        Ok(UpdateBase {
-            existing: self.read_existing(key).await?.ok_or_else(missing)?,
-            may_be_stale: false,
-            unparsed_list: None,
-        })
+        let mut existing = self.read_existing(key).await?.ok_or_else(missing)?;
+        if self.options.user.is_some() {
+            existing = errors::unless_unreadable(existing)?;
+        }
+        Ok(UpdateBase { existing, may_be_stale: false, unparsed_list: None })
     }
 
     /// Whether the update may skip the read from etcd, as kube-apiserver does. That is safe if the
@@ -200,7 +200,7 @@ impl<'c> WriteContext<'c> {
 
     /// The cached object in the request's version; `None` if it is missing or cannot be converted.
     async fn read_from_cache(&self, key: &str) -> Option<ObjectEntry> {
-        let cached = self.store.cache.peek(key)?;
+        let cached = self.store.cache.peek(key).filter(|it| !it.object.is_damaged())?;
         conversion::as_served(self.registry, self.resource, vec![cached]).await.ok()?.pop()
     }
 

@@ -284,7 +284,7 @@ async fn object(call: &ResourceRequest, name: &str) -> Result<Value, Status> {
     let found = call.store.cache.get(&key, Freshness::Consistent).await;
     let found = found.map_err(|error| registry::errors::read(&error))?;
     let found = found.ok_or_else(|| Status::not_found(call.resource.group_resource(), name))?;
-    Ok(found.object.value(&call.resource))
+    Ok(registry::errors::unless_unreadable(found)?.object.value(&call.resource))
 }
 
 /// Checks that the pod has the container. The name may be omitted if there is only one.
