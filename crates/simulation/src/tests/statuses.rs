@@ -38,6 +38,16 @@ fn a_daemon_set_counts_a_terminating_pod_that_is_ready() {
 }
 
 #[test]
+fn a_replica_set_keeps_a_terminating_pod_that_loses_its_labels() {
+    let (mut model, _) = settled(Resource::ReplicaSet, json!({}), "ready stops in 20s");
+    let pod = model.first(Resource::Pod);
+    model.delete(&pod, true);
+    model.edit(&pod, |pod| pod["metadata"].set("labels", json!({ "other": "label" })));
+    model.wait(5000);
+    assert!(model.cluster.object(&pod).unwrap().controller().is_some());
+}
+
+#[test]
 fn a_stateful_set_counts_a_terminating_pod_as_available_but_waits_for_it() {
     let (mut model, id) =
         settled(Resource::StatefulSet, json!({ "replicas": 2 }), "ready stops in 20s");

@@ -29,7 +29,12 @@ impl<'a> ReconcilePass<'a> {
     ) -> Option<Vec<&'a Object>> {
         let Self { cluster, object: owner, .. } = *self;
         let belongs = |object: &&Object| owner.selects(object) && is_member(object);
-        let (owned, strays): (Vec<_>, Vec<_>) = cluster.owned(resource, owner).partition(belongs);
+        let (owned, mut strays): (Vec<_>, Vec<_>) =
+            cluster.owned(resource, owner).partition(belongs);
+        // These two owners look only at active pods, so they never let go of another.
+        if matches!(owner.id.resource, Resource::ReplicaSet | Resource::ReplicationController) {
+            strays.retain(|pod| pod.is_active());
+        }
         if resource == Resource::Pod {
             owned.iter().for_each(|pod| self.count_as_owned(pod));
         }
