@@ -107,6 +107,14 @@ pub(crate) fn invalid_fields(kind: GroupResource<'_>, causes: &[Cause], object: 
     list(causes.iter().take(LOOK_UPS_MAX).map(described))
 }
 
+/// `name` itself, unless it looks like a value that was given in place of a name, as a password
+/// can be given for the name of its Secret.
+#[must_use]
+pub fn shown_name(name: &str) -> &str {
+    let is_name = name.chars().all(|character| character == ' ' || is_name_character(character));
+    if is_name { name } else { HIDDEN }
+}
+
 /// Joins the first distinct items.
 fn list(items: impl Iterator<Item = String>) -> String {
     let mut listed = Vec::new();
@@ -128,8 +136,11 @@ fn is_secret(type_def: &TypeDef) -> bool {
 }
 
 fn is_plain_name(name: &str) -> bool {
-    name.chars().nth(NAME_CHARACTERS_MAX).is_none()
-        && name.chars().all(|character| character.is_alphanumeric() || "-_./".contains(character))
+    name.chars().nth(NAME_CHARACTERS_MAX).is_none() && name.chars().all(is_name_character)
+}
+
+fn is_name_character(character: char) -> bool {
+    character.is_alphanumeric() || "-_./".contains(character)
 }
 
 /// Whether `name` may be the rest of a `value` in the same object.

@@ -6,7 +6,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-const PERIOD: Duration = Duration::from_secs(10);
+/// How long a subject stays suppressed at most.
+pub const PERIOD: Duration = Duration::from_secs(10);
 
 /// Allows one line per subject and period, so that one failing webhook does not hide another.
 /// `SUBJECTS_MAX` bounds the subjects, and thus the lines, of one period.
@@ -26,6 +27,11 @@ impl<const SUBJECTS_MAX: usize> LogLimit<SUBJECTS_MAX> {
     #[must_use]
     pub const fn new() -> Self {
         Self(Mutex::new(LogPeriod { ends: None, subjects: BTreeSet::new(), skipped: 0 }))
+    }
+
+    /// Ends the current period early, so that each subject gets another line.
+    pub fn end_period(&self) {
+        self.0.lock().ends = None;
     }
 
     /// Returns `None` if the line must be suppressed. Otherwise returns the number of lines that

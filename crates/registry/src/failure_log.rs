@@ -3,7 +3,10 @@
 //! These lines end up in CI logs, which many people can read. Error messages and warnings can quote
 //! whole Secrets, so callers pass only text that the server has built from names.
 
+use std::time::Duration;
+
 use api::json::Fields as _;
+use api::loggable::shown_name;
 use api::quote::leading_string;
 use api::status::Status;
 use api::text::{printable, without_log_commands};
@@ -12,6 +15,9 @@ use serde_json::Value;
 
 /// The `tracing` target of these lines. Users filter by it, so it stays if this module moves.
 pub const TARGET: &str = "registry::failure_log";
+
+/// A wait of this length is worth a line. The pytest plugin waits for as long after a failed test.
+pub const LASTING: Duration = Duration::from_secs(2);
 
 /// The maximum number of characters in a field of a line. Clients choose most of the names.
 const FIELD_CHARACTERS_MAX: usize = 500;
@@ -28,6 +34,8 @@ pub struct FailureLog {
     ignored_patches: FailureLimit,
     events: FailureLimit,
     excused_pods: FailureLimit,
+    unused_claims: FailureLimit,
+    held_namespaces: FailureLimit,
 }
 
 /// What a line says about a request. Empty fields are left out.
@@ -107,22 +115,22 @@ impl FailureLog {
     }
 
     /// Logs a new Event of either API group, if it is a Warning. `cause` stands for its message,
-    /// and is empty if nothing of that may be logged.
-    pub fn event(&self, event: &Value, cause: &str) {
+    /// and is empty if nothing of that may be logged. Returns whether a line was written.
+    pub fn event(&self, event: &Value, cause: &str) -> bool {
         if event.text("type") != "Warning" {
-            return;
+            return false;
         }
         let cause = before_value(cause);
         let object = event.get("regarding").unwrap_or(event.member("involvedObject"));
         let [kind, namespace, name, uid] =
             ["kind", "namespace", "name", "uid"].map(|member| object.text(member));
-        let reason = event.text("reason");
+        let reason = shown_name(event.text("reason"));
         let container = container_in(object.text("fieldPath")).unwrap_or_default();
 
         // A kubelet's messages name their pod in this form.
         let nameless_cause = cause.replace(&format!("{name}_{namespace}({uid})"), "");
         let subject = subject(&[kind, namespace, container, reason, &nameless_cause]);
-        let Some(skipped) = self.events.admit(&subject) else { return };
+        let Some(skipped) = self.events.admit(&subject) else { return false };
 
         tracing::warn!(
             target: TARGET,
@@ -135,6 +143,36 @@ impl FailureLog {
             cause = field(cause).map(tracing::field::display),
             "a Warning Event was recorded"
         );
+        true
+    }
+
+    /// Lets each line about an Event be logged once more, although its period has not ended.
+    pub fn allow_events_again(&self) {
+        self.events.end_period();
+    }
+
+    /// Logs that a claim with the binding mode `WaitForFirstConsumer` is still waiting.
+    pub fn claim_without_consumer(&self, namespace: &str, name: &str) {
+        if self.unused_claims.admit(&subject(&[namespace, name])).is_some() {
+            tracing::warn!(
+                target: TARGET,
+                namespace = field(namespace),
+                name = field(name),
+                "a claim is still Pending, because it waits for a pod as its first consumer"
+            );
+        }
+    }
+
+    /// Logs that a namespace is still terminating, because an object in it has `finalizer`.
+    pub fn namespace_held_by(&self, namespace: &str, finalizer: &str) {
+        if self.held_namespaces.admit(&subject(&[namespace, finalizer])).is_some() {
+            tracing::warn!(
+                target: TARGET,
+                namespace = field(namespace),
+                finalizer = field(shown_name(finalizer)),
+                "a namespace is still Terminating, because an object in it has a finalizer"
+            );
+        }
     }
 
     /// Logs that a simulated pod starts although it needs the Secret or ConfigMap `name`, which is

@@ -2,6 +2,7 @@
 
 mod content;
 pub(crate) mod defaults;
+mod held;
 mod remains;
 
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use tokio::time::Instant;
 use tuning::Tunable;
 
 use self::content::{Leftovers, empty};
+use self::held::HeldNamespaces;
 use self::remains::Remains;
 use crate::Client;
 use crate::client::ResourceClient;
@@ -52,12 +54,14 @@ pub(super) fn start(client: &Client) -> Result<(), Error> {
         in_flight_max: PASSES_MAX,
         ..Options::new("namespace", |store| holds(store, "", "namespaces"))
     };
-    runtime::start(client, options, Arc::new(Controller { namespaces }));
+    let held = HeldNamespaces::new(client);
+    runtime::start(client, options, Arc::new(Controller { namespaces, held }));
     Ok(())
 }
 
 struct Controller {
     namespaces: ResourceClient,
+    held: HeldNamespaces,
 }
 
 impl Reconciler for Controller {
@@ -79,7 +83,7 @@ impl Reconciler for Controller {
         Box::pin(async move {
             // Back off after every failure. Waiting for an event would not work, because a change
             // of the content causes no event on the namespace.
-            let outcome = Box::pin(empty_and_finalize(&self.namespaces, name, attempt)).await;
+            let outcome = Box::pin(empty_and_finalize(self, name, attempt)).await;
             outcome.map_err(Failure::into_blocked)
         })
     }
@@ -100,17 +104,21 @@ async fn terminating_uid(namespaces: &ResourceClient, name: &str) -> Result<Opti
 }
 
 async fn empty_and_finalize(
-    namespaces: &ResourceClient,
+    Controller { namespaces, held }: &Controller,
     name: &str,
     attempt: &Attempt<'_>,
 ) -> Result<Outcome, Failure> {
     let begun = Instant::now();
     // The name may belong to a new namespace by now.
-    let Some(uid) = terminating_uid(namespaces, name).await? else { return Ok(Outcome::Done) };
+    let Some(uid) = terminating_uid(namespaces, name).await? else {
+        held.update(name, []);
+        return Ok(Outcome::Done);
+    };
 
     namespaces.client.catalog.wait_for_creates(name).await;
     namespaces.client.rules.catch_up().await?;
     let Leftovers { remains, occupied } = empty(namespaces, name, &attempt.slot).await?;
+    held.update(name, remains.finalizers());
 
     if remains.is_empty() {
         let finalized = finalize(namespaces, name, &uid).await;

@@ -47,6 +47,11 @@ impl Remains {
         !self.resources.is_empty()
     }
 
+    /// The distinct finalizers of the remaining objects.
+    pub(super) fn finalizers(&self) -> impl Iterator<Item = &String> {
+        self.finalizers.keys()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         *self == Self::default()
     }

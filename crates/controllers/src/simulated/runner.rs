@@ -117,7 +117,7 @@ impl Runner {
             has_heartbeats,
             queue: Queue::default(),
             waves: Waves::default(),
-            waits: HeldWaits::new(client),
+            waits: HeldWaits::new(client, &enabled),
             brake: Arc::default(),
             resets: BTreeMap::new(),
             tasks: JoinSet::new(),

@@ -27,8 +27,15 @@ pub(crate) fn for_variables<'a>(
     needs::of_variables(container).find_map(|need| search.awaited(need))
 }
 
-/// The kubelet's error for each mounted volume that lacks something.
-pub(crate) fn mount_errors(cluster: &Cluster, pod: &Object) -> Vec<String> {
+/// The kubelet's error about a volume.
+pub(crate) struct MountError {
+    pub(crate) message: String,
+    /// The message without the names that may be values.
+    pub(crate) loggable: String,
+}
+
+/// The error of each mounted volume that lacks something.
+pub(crate) fn mount_errors(cluster: &Cluster, pod: &Object) -> Vec<MountError> {
     let Some(search) = Search::new(cluster, pod, Usage::Volume) else { return Vec::new() };
     let mounted = LazyCell::new(|| {
         let containers =
@@ -37,12 +44,24 @@ pub(crate) fn mount_errors(cluster: &Cluster, pod: &Object) -> Vec<String> {
     });
 
     let errors = pod.spec().items("volumes").iter().filter_map(|volume| {
-        let cause = search.volume_error(volume)?;
+        let awaited = search.awaited_by(volume);
         let name = volume.text("name");
-        let is_mounted = mounted.contains(name);
-        is_mounted.then(|| format!("MountVolume.SetUp failed for volume {name:?} : {cause}"))
+        (!awaited.is_empty() && mounted.contains(name)).then(|| MountError {
+            message: mount_message(name, awaited.iter().copied()),
+            loggable: mount_message(name, awaited.iter().map(|need| need.loggable())),
+        })
     });
     errors.collect()
+}
+
+fn mount_message<'a>(volume: &str, awaited: impl Iterator<Item = Need<'a>>) -> String {
+    let mut seen = BTreeSet::new();
+    let errors = awaited.map(Need::volume_error).filter(|error| seen.insert(error.clone()));
+    let cause = match &errors.collect::<Vec<_>>()[..] {
+        [only] => only.clone(),
+        several => format!("[{}]", several.join(", ")),
+    };
+    format!("MountVolume.SetUp failed for volume {volume:?} : {cause}")
 }
 
 /// What these starting containers lack, but do not wait for because an account may write it.
@@ -96,16 +115,10 @@ impl<'a> Search<'a> {
     }
 
     /// A projected volume reports the first error of each of its sources.
-    fn volume_error(&self, volume: &Value) -> Option<String> {
-        let awaited = needs::of_volume(volume)
-            .filter_map(|source| needs::with_keys(source).find_map(|need| self.awaited(need)));
-        let mut seen = BTreeSet::new();
-        let errors = awaited.map(Need::volume_error).filter(|error| seen.insert(error.clone()));
-        match &errors.collect::<Vec<_>>()[..] {
-            [] => None,
-            [only] => Some(only.clone()),
-            several => Some(format!("[{}]", several.join(", "))),
-        }
+    fn awaited_by<'v>(&self, volume: &'v Value) -> Vec<Need<'v>> {
+        needs::of_volume(volume)
+            .filter_map(|source| needs::with_keys(source).find_map(|need| self.awaited(need)))
+            .collect()
     }
 
     /// The object or the key of `need`, if the pod must wait for it.
@@ -116,7 +129,7 @@ impl<'a> Search<'a> {
     /// Describes the object or the key of `need`, if it is missing and the pod does not wait for it.
     fn excused(&self, need: Need<'_>) -> Option<(ConfigKind, String)> {
         let need = self.missing(need).filter(|need| self.may_be_supplied(self.id_of(*need)))?;
-        Some((need.kind, need.name_and_key()))
+        Some((need.kind, need.loggable().name_and_key()))
     }
 
     fn missing<'n>(&self, need: Need<'n>) -> Option<Need<'n>> {

@@ -1,6 +1,7 @@
 //! Reads from a pod's spec which config it requires, and words the kubelet's errors about it.
 
 use api::json::Fields;
+use api::loggable::shown_name;
 use api::quote::go_quote;
 use serde_json::Value;
 
@@ -28,6 +29,11 @@ impl<'a> Need<'a> {
 
     pub(super) fn whole_object(self) -> Self {
         Self { key: None, ..self }
+    }
+
+    /// A volume may name its object and its keys with any text, such as a password.
+    pub(crate) fn loggable(self) -> Self {
+        Self { name: shown_name(self.name), key: self.key.map(shown_name), ..self }
     }
 
     /// The error of a container whose variable lacks this.

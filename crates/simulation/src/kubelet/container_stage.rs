@@ -307,7 +307,7 @@ pub(crate) fn await_volumes(
         return false;
     }
     for error in errors.into_iter().take(MISTAKE_EVENTS_MAX) {
-        pass.warn_of_wait(Event::warning("FailedMount", error));
+        pass.warn_of_wait(Event::warning("FailedMount", error.message), error.loggable);
     }
 
     let has_init = containers.iter().any(|it| it.role != ContainerRole::Regular);
@@ -324,9 +324,10 @@ pub(crate) fn warn_about_variables<'a>(
     missing: impl Iterator<Item = (&'a str, Need<'a>)>,
 ) {
     for (name, need) in missing.take(MISTAKE_EVENTS_MAX) {
-        let message = format!("Error: {}", need.variable_error(&pass.object.id.namespace));
+        let [message, loggable] = [need, need.loggable()]
+            .map(|need| format!("Error: {}", need.variable_error(&pass.object.id.namespace)));
         let event = pass.container_warning(name, "Failed", message);
-        pass.warn_of_wait(event);
+        pass.warn_of_wait(event, loggable);
     }
 }
 

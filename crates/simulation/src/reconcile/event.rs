@@ -25,11 +25,14 @@ pub struct Event {
     pub message: String,
     /// The `fieldPath` of the container that the Event is about, such as `spec.containers{web}`.
     pub field_path: Option<String>,
+    /// Whether it reports a pod's wait. The log takes those from the plan's `waits` instead.
+    pub(crate) is_wait: bool,
 }
 
 impl Event {
     pub(crate) fn normal(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { is_warning: false, reason, message: message.into(), field_path: None }
+        let message = message.into();
+        Self { is_warning: false, reason, message, field_path: None, is_wait: false }
     }
 
     pub(crate) fn warning(reason: &'static str, message: impl Into<String>) -> Self {
@@ -47,7 +50,7 @@ impl Event {
     /// same name and can be merged.
     #[must_use]
     pub fn object(&self, subject: &Value, source: &str, now: Millis) -> Value {
-        let Self { is_warning, reason, message, field_path } = self;
+        let Self { is_warning, reason, message, field_path, .. } = self;
         let suffix = digest(&self.identity(subject));
         let name = format!("{}.{suffix}", shortened(subject.text("name"), 200));
         let namespace =

@@ -41,9 +41,13 @@ pub struct Plan {
     pub(crate) success_events: Vec<Event>,
     /// Normal events that describe a state. Like the warnings, later plans may repeat them.
     pub(crate) state_events: Vec<Event>,
-    /// All that the pod now waits for: a node, a volume, a Secret or a ConfigMap. Those of these
-    /// Events that are to be recorded are also in `warnings`.
+    /// All that the pod now waits for: a node, a volume, a Secret or a ConfigMap. The messages are
+    /// worded for the log. The Events that are to be recorded are in `warnings`.
     pub(crate) waits: Vec<Event>,
+    /// Whether the pod waits only for a claim that the simulation creates, provisions or binds.
+    pub awaits_simulated_volume: bool,
+    /// Whether the claim stays unbound until a pod uses it.
+    pub awaits_consumer: bool,
     /// Whether routine pod events were skipped because the cluster or the workload has too many
     /// pods.
     pub(crate) omits_events: bool,
@@ -271,9 +275,10 @@ impl<'a> ReconcilePass<'a> {
     }
 
     /// Records a Warning about a pod's wait, which may well end within milliseconds.
-    pub(crate) fn warn_of_wait(&mut self, event: Event) {
-        self.plan.waits.push(event.clone());
-        self.plan.warnings.push(event);
+    /// `loggable` is its message for the log.
+    pub(crate) fn warn_of_wait(&mut self, event: Event, loggable: String) {
+        self.plan.waits.push(Event { message: loggable, ..event.clone() });
+        self.plan.warnings.push(Event { is_wait: true, ..event });
     }
 
     /// Records a Warning about the pod's container with this name.

@@ -18,7 +18,7 @@ pub struct Recorded {
     pub is_counted: bool,
     /// Whether the message quotes the run's first rejection, which may contain values.
     pub quotes_rejection: bool,
-    /// Whether it is one of [`Run::waits`].
+    /// Whether it reports a wait, which the log takes from [`Run::waits`].
     pub is_wait: bool,
 }
 
@@ -36,7 +36,7 @@ impl Run {
         excused.map(|(kind, name)| (kind.name(), name.as_str()))
     }
 
-    /// The Warnings about what the pod waits for. Every run lists all, even if it records none.
+    /// What the pod waits for, worded for the log. Every run lists all, even if it records none.
     #[must_use]
     pub fn waits(&self) -> &[Event] {
         &self.plan.waits
@@ -56,8 +56,7 @@ impl Run {
 
     /// The events to record after the writes.
     pub fn take_events(&mut self, now: Millis) -> Vec<Recorded> {
-        let Self { plan: Plan { state_events, source, subject, waits, .. }, events, host, .. } =
-            self;
+        let Self { plan: Plan { state_events, source, subject, .. }, events, host, .. } = self;
         let rejection_event = self.rejection_event.map(|index| state_events.len() + index);
         let state_events = state_events.drain(..).map(|event| (false, event));
         let events = events.drain(..).map(|event| {
@@ -72,7 +71,7 @@ impl Run {
                 object.set("reportingInstance", host);
             }
             let quotes_rejection = rejection_event == Some(index);
-            Recorded { object, is_counted, quotes_rejection, is_wait: waits.contains(&event) }
+            Recorded { object, is_counted, quotes_rejection, is_wait: event.is_wait }
         });
         each.collect()
     }

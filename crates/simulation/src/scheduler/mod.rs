@@ -2,6 +2,7 @@
 //! controller, and then the node with the fewest pods overall.
 
 pub(crate) mod census;
+mod claims;
 mod csi;
 pub(crate) mod devices;
 pub(crate) mod disks;
@@ -23,6 +24,7 @@ use api::quantity::Quantity;
 use serde_json::json;
 use tuning::Tunable;
 
+use self::claims::{ClaimObstacle, usable_claims};
 use self::filters::{NodeFilters, allocatable, taint_or_label_mismatch};
 use self::mounts::VolumeFilter;
 use self::peers::AffinityAndSpreadFilter;
@@ -32,14 +34,11 @@ use self::verdicts::{RequirementHashes, SlotSet};
 use crate::cluster::object::{Object, Resource};
 use crate::cluster::{Cluster, Index};
 use crate::reconcile::event;
-use crate::volumes::{ephemeral, volume};
+use crate::volumes::volume;
 use crate::{ReconcilePass, Verb};
 
 pub use self::devices::ClaimKind;
 pub use self::waiting::{Offer, Round};
-
-const CLAIM_TAKEN: &str =
-    "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode";
 
 /// If a pod requires a label that at most this many nodes have, only those nodes are tried.
 const FEW_NODES: Tunable = Tunable::new(16).at_least(0);
@@ -89,10 +88,14 @@ pub(crate) fn find_node_and_claims<'a>(
     cluster: &'a Cluster,
     pod: &'a Object,
 ) -> Result<(&'a Object, Vec<&'a Object>), String> {
-    let nodes = cluster.nodes_by_load().len();
     usable_claims(cluster, pod)
+        .map_err(ClaimObstacle::message)
         .and_then(|claims| Ok((choose_node(cluster, pod, &claims)?, claims)))
-        .map_err(|why| format!("0/{nodes} nodes are available: {why}."))
+        .map_err(|why| no_node_message(cluster, &why))
+}
+
+fn no_node_message(cluster: &Cluster, why: &str) -> String {
+    format!("0/{} nodes are available: {why}.", cluster.nodes_by_load().len())
 }
 
 /// Continues binding the pod to its reserved node. If that node is gone, or the pod cannot use its
@@ -137,38 +140,6 @@ fn bind(pass: &mut ReconcilePass<'_>, node: &Object, claims: &[&Object]) {
             claim["metadata"].ensure("annotations").set(volume::SELECTED_NODE, node);
         });
     }
-}
-
-/// The pod's claims, or why it cannot be scheduled with them.
-fn usable_claims<'a>(cluster: &'a Cluster, pod: &'a Object) -> Result<Vec<&'a Object>, String> {
-    if let Some(why) = ephemeral::unschedulable_reason(cluster, pod) {
-        return Err(why);
-    }
-    let claims =
-        pod.claims().map(|name| match cluster.get(Resource::Claim, &pod.id.namespace, name) {
-            None => Err(format!("persistentvolumeclaim {name:?} not found")),
-            Some(claim) if claim.is_deleted => {
-                Err(format!("persistentvolumeclaim {name:?} is being deleted"))
-            }
-            Some(claim) if is_exclusive_claim_in_use(cluster, pod, claim) => {
-                Err(CLAIM_TAKEN.to_owned())
-            }
-            Some(claim)
-                if volume::is_bound(claim) || volume::binds_after_scheduling(cluster, claim) =>
-            {
-                Ok(claim)
-            }
-            Some(_) => Err("pod has unbound immediate PersistentVolumeClaims".to_owned()),
-        });
-    claims.collect()
-}
-
-fn is_exclusive_claim_in_use(cluster: &Cluster, pod: &Object, claim: &Object) -> bool {
-    let mut users =
-        cluster.find(&Index::Mounting(claim.id.namespace.clone(), claim.name().to_owned()));
-    claim.spec()["accessModes"][0] == "ReadWriteOncePod"
-        && users
-            .any(|other| other.id != pod.id && !other.has_ended && cluster.node_of(other).is_some())
 }
 
 /// Returns the best feasible node for the pod, or a summary of why no node fits.

@@ -10,6 +10,7 @@ use crate::cluster::{Cluster, Index};
 use crate::hashing::hash;
 use crate::reconcile::event::FAILED_SCHEDULING;
 use crate::reconcile::{conditions, generation};
+use crate::scheduler::claims::usable_claims;
 use crate::scheduler::repulsion::AntiAffinityFilter;
 use crate::scheduler::verdicts::RequirementHashes;
 use crate::{Event, Id, Millis, ReconcilePass, scheduler, time};
@@ -109,7 +110,7 @@ pub(crate) fn report_unschedulable(pass: &mut ReconcilePass<'_>, message: String
     let pod = pass.object;
     let shown = conditions::find(pod.status(), "PodScheduled");
     pass.plan.deadline = pass.deadline;
-    pass.plan.waits.push(Event::warning(FAILED_SCHEDULING, message.as_str()));
+    note_wait(pass, &message);
     if pod.pod.is_unschedulable && !generation::needs_stamp(pass, shown) {
         let since = time::parse(&shown["lastTransitionTime"]).unwrap_or(0);
         let due = pass.deadline.map(|last| last + backoff(pass.cluster, last - since));
@@ -121,8 +122,21 @@ pub(crate) fn report_unschedulable(pass: &mut ReconcilePass<'_>, message: String
     let condition = conditions::new("PodScheduled", false, "Unschedulable", &message);
     conditions::set(&mut status, condition, &pass.timestamp());
     pass.set_status(status);
-    pass.warn(FAILED_SCHEDULING, message);
+    pass.plan.warnings.push(Event { is_wait: true, ..Event::warning(FAILED_SCHEDULING, message) });
     pass.plan.deadline = Some(pass.now);
+}
+
+/// Tells the log what the pod waits for.
+fn note_wait(pass: &mut ReconcilePass<'_>, message: &str) {
+    let cluster = pass.cluster;
+    let loggable = match usable_claims(cluster, pass.object) {
+        Ok(_) => message.to_owned(),
+        Err(obstacle) => {
+            pass.plan.awaits_simulated_volume = obstacle.is_up_to_simulation(cluster);
+            scheduler::no_node_message(cluster, &obstacle.loggable().message())
+        }
+    };
+    pass.plan.waits.push(Event::warning(FAILED_SCHEDULING, loggable));
 }
 
 /// Returns the next back-off. It equals the time that the pod has already `waited`, so it doubles

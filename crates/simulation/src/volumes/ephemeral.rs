@@ -44,24 +44,13 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     }
 }
 
-/// Returns why the pod cannot be scheduled if the claim of an ephemeral volume is missing, or is
-/// not owned by the pod.
-pub(crate) fn unschedulable_reason(cluster: &Cluster, pod: &Object) -> Option<String> {
-    if !pod.pod.has_ephemeral_volumes {
-        return None;
-    }
-    pod.spec().items("volumes").iter().find_map(|volume| {
-        let name = claim_name(pod.name(), volume)?;
-        match cluster.get(Resource::Claim, &pod.id.namespace, &name) {
-            Some(claim) => ownership_error(pod, claim),
-            None => Some(format!(
-                "waiting for ephemeral volume controller to create the persistentvolumeclaim {name:?}"
-            )),
-        }
-    })
+/// The names of the claims of the pod's ephemeral volumes.
+pub(crate) fn claim_names(pod: &Object) -> impl Iterator<Item = String> {
+    let volumes = pod.pod.has_ephemeral_volumes.then(|| pod.spec().items("volumes"));
+    volumes.into_iter().flatten().filter_map(|volume| claim_name(pod.name(), volume))
 }
 
-fn ownership_error(pod: &Object, claim: &Object) -> Option<String> {
+pub(crate) fn ownership_error(pod: &Object, claim: &Object) -> Option<String> {
     claim.controller().is_none_or(|owner| owner.uid != pod.uid()).then(|| {
         let namespace = &pod.id.namespace;
         let claim = claim.name();

@@ -64,6 +64,20 @@ pub(crate) fn binds_after_scheduling(cluster: &Cluster, claim: &Object) -> bool 
         && (!claim.spec().has("volumeName") || bound_or_prebound_volume(cluster, claim).is_some())
 }
 
+/// Whether an unbound claim is being bound, or has a class whose provisioner is simulated.
+pub(crate) fn is_getting_volume(cluster: &Cluster, claim: &Object) -> bool {
+    match bound_or_prebound_volume(cluster, claim) {
+        Some(volume) => may_bind_prebound(claim, volume),
+        None => !claim.spec().has("volumeName") && provisioner(cluster, claim).is_some(),
+    }
+}
+
+/// Unless the claim sets `volumeName`, it is bound only if the VolumeAttributesClass matches. This
+/// applies even to a volume that was provisioned for this claim.
+fn may_bind_prebound(claim: &Object, volume: &Object) -> bool {
+    claim.spec().has("volumeName") || attributes_class(volume) == attributes_class(claim)
+}
+
 fn waits_for_consumer(cluster: &Cluster, claim: &Object) -> bool {
     class(cluster, claim)
         .is_some_and(|class| class.value()["volumeBindingMode"] == "WaitForFirstConsumer")
@@ -116,9 +130,7 @@ pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
     let cluster = pass.cluster;
     let claim = pass.object;
     if let Some(volume) = bound_or_prebound_volume(cluster, claim) {
-        // Unless the claim sets `volumeName`, bind only if the VolumeAttributesClass matches. This
-        // applies even to a volume that was provisioned for this claim.
-        if claim.spec().has("volumeName") || attributes_class(volume) == attributes_class(claim) {
+        if may_bind_prebound(claim, volume) {
             bind_to(pass, volume);
         }
         return;
@@ -222,10 +234,13 @@ fn report_waiting(pass: &mut ReconcilePass<'_>) {
             "WaitForPodScheduled",
             format!("waiting for pod {} to be scheduled", pod.name()),
         ),
-        None => pass.event_once(
-            "WaitForFirstConsumer",
-            "waiting for first consumer to be created before binding",
-        ),
+        None => {
+            pass.plan.awaits_consumer = true;
+            pass.event_once(
+                "WaitForFirstConsumer",
+                "waiting for first consumer to be created before binding",
+            );
+        }
     }
 }
 
