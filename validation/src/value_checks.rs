@@ -4,10 +4,10 @@ use std::fmt::Display;
 
 use serde_json::Value;
 
-use crate::field::{Error, ErrorList, Shown};
+use crate::field::{Detail, Error, ErrorList, Shown};
 use crate::format::{Unit, dns_label, dns_subdomain};
 
-/// Rejects an integer below `min`, with the error detail `detail`.
+/// Rejects an integer below `min`, with the error detail `detail`, which a tag has given.
 pub fn at_least(
     errors: &mut ErrorList,
     path: &impl Display,
@@ -16,7 +16,7 @@ pub fn at_least(
     detail: &str,
 ) {
     if let Some(number) = value.as_i64().filter(|number| *number < min) {
-        errors.push(Error::invalid(path, number, detail));
+        errors.push(Error::invalid(path, number, Detail::rule(detail.to_owned())));
     }
 }
 

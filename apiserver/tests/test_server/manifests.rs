@@ -137,7 +137,7 @@ fn a_bad_manifest_ends_the_start_with_its_line_and_cause() {
         ),
         (
             "{apiVersion: v1, kind: Secret, metadata: {name: a}, dta: {}}",
-            ".dta: field not declared in schema",
+            "3: unknown field \"dta\"",
         ),
         (
             "{apiVersion: v1, kind: Pod, metadata: {name: a, namespace: b}}",

@@ -3,6 +3,9 @@
 //! A slip in YAML turns a part of a value into a key: `{value: a,b}` has the key `b`. So a path
 //! shows only keys that look like names. The keys are judged in the object itself, because a joined
 //! path does not tell where they begin and end.
+//!
+//! `validate` and `--load` print this wording in place of a message that may quote too much. They
+//! check a Secret's keys beforehand, so the functions named `shown_…` treat it like any object.
 
 use serde_json::Value;
 
@@ -11,7 +14,10 @@ use crate::decode::canonical::check;
 use crate::schema::TypeDef;
 use crate::status::{Cause, GroupResource};
 
-const HIDDEN: &str = "<hidden>";
+/// Stands for a key or a name that may be a value.
+pub const HIDDEN: &str = "<hidden>";
+/// Stands for a message that [`may_hold_password`], and has no wording for the log.
+pub const HIDDEN_MESSAGE: &str = "the message is not shown, as it may quote a password";
 const HIDDEN_FIELD: &str = "unknown or duplicate field (not shown, as it may be part of a value)";
 
 const FIELD_OF_LARGE_BODY: &str = "unknown or duplicate field (not named in a body above 1 MiB)";
@@ -22,6 +28,8 @@ const NAME_CHARACTERS_MAX: usize = 63;
 const COMPARED_BYTES_MAX: usize = 256;
 /// How many fields the cause of a refusal names.
 const LISTED_FIELDS_MAX: usize = 5;
+/// A rule can be long, such as a list of supported values, and must leave room for other fields.
+const RULE_CHARACTERS_MAX: usize = 400;
 /// How many fields are looked up for one request. Each look-up can read all keys of the object.
 const LOOK_UPS_MAX: usize = 20;
 
@@ -78,9 +86,40 @@ pub fn decoding_failure(
     if !is_described(body_bytes) {
         return "the body does not decode (no field is named in a body above 1 MiB)".to_owned();
     }
-    problems_or_mismatch(type_def, &object())
+    problems_or_mismatch(type_def, &object(), is_secret(type_def))
         .err()
         .unwrap_or_else(|| "the body does not decode".to_owned())
+}
+
+/// The field of `object` that does not fit its type, and what was expected.
+#[must_use]
+pub fn shown_mismatch(type_def: &TypeDef, object: &Value) -> Option<String> {
+    problems_or_mismatch(type_def, object, false).err()
+}
+
+/// A strict decoding problem of `object`, without the keys that may be values.
+#[must_use]
+pub fn shown_problem(problem: &str, object: &Value) -> String {
+    reworded_problem(problem, object).unwrap_or_else(|| HIDDEN_FIELD.to_owned())
+}
+
+/// What a field needs in place of the value that did not decode.
+#[must_use]
+pub fn expectation(mismatch: &Mismatch) -> String {
+    let expected = match mismatch {
+        Mismatch::Type { expected, .. } if !expected.ends_with("uint8") => expected.as_str(),
+        Mismatch::Type { .. } | Mismatch::Bytes(_) => "base64",
+        Mismatch::Quantity(_) => "a quantity, such as 500m or 2Gi",
+        Mismatch::Time(_) => "a time in RFC 3339",
+    };
+    format!("expected {expected}")
+}
+
+/// Whether `text` has a part of a URL, whose user may have a password. No more is tried, because a
+/// password need not be escaped properly, and YAML can split it at a comma.
+#[must_use]
+pub fn may_hold_password(text: &str) -> bool {
+    text.contains('@') || text.contains("://")
 }
 
 /// The cause of a failed apply, if `applied` has an unknown field or one of the wrong type.
@@ -89,7 +128,7 @@ pub fn apply_failure(type_def: &TypeDef, body_bytes: usize, applied: &Value) -> 
     if !is_described(body_bytes) {
         return Some("the apply has failed (no field is named in a body above 1 MiB)".to_owned());
     }
-    match problems_or_mismatch(type_def, applied) {
+    match problems_or_mismatch(type_def, applied, is_secret(type_def)) {
         Ok(problems) if problems.is_empty() => None,
         Ok(problems) => {
             Some(strict_failure(field_warnings(type_def, problems, body_bytes, || applied.clone())))
@@ -98,13 +137,20 @@ pub fn apply_failure(type_def: &TypeDef, body_bytes: usize, applied: &Value) -> 
     }
 }
 
-/// Lists the fields and reasons of an invalid object. `object` is null if it is not at hand.
+/// Lists the fields, reasons and broken rules of an invalid object. `object` is null if it is not at hand.
 pub(crate) fn invalid_fields(kind: GroupResource<'_>, causes: &[Cause], object: &Value) -> String {
     let is_secret = kind.group.is_empty() && matches!(kind.resource, "Secret" | "secrets");
-    let described = |Cause { field, reason, .. }: &Cause| {
-        format!("{}: {reason}", shown_path(field, object, is_secret))
+    let described = |Cause { field, reason, rule, .. }: &Cause| {
+        let field = logged_path(field, object, is_secret);
+        format!("{field}: {}", reason_and_rule(reason, &format!("{rule:.RULE_CHARACTERS_MAX$}")))
     };
     list(causes.iter().take(LOOK_UPS_MAX).map(described))
+}
+
+/// The wording of a validation error after its field. `rule` may be empty.
+#[must_use]
+pub fn reason_and_rule(reason: &str, rule: &str) -> String {
+    if rule.is_empty() { reason.to_owned() } else { format!("{reason}: {rule}") }
 }
 
 /// `name` itself, unless it looks like a value that was given in place of a name, as a password
@@ -143,23 +189,22 @@ fn is_name_character(character: char) -> bool {
     character.is_alphanumeric() || "-_./".contains(character)
 }
 
-/// Whether `name` may be the rest of a `value` in the same object.
+/// Whether the key `name` may be what a comma has left of a value: it has no value of its own, or
+/// stands beside a `value`.
 fn may_continue_value(owner: &Value, name: &str) -> bool {
-    name != "value" && owner.get("value").is_some()
+    name != "value" && (owner.get(name).is_none_or(Value::is_null) || owner.get("value").is_some())
 }
 
 /// The strict decoding problems of `object`, or else the field that does not fit and what it needs.
-fn problems_or_mismatch(type_def: &TypeDef, object: &Value) -> Result<Vec<String>, String> {
+fn problems_or_mismatch(
+    type_def: &TypeDef,
+    object: &Value,
+    is_secret: bool,
+) -> Result<Vec<String>, String> {
     check(type_def, object.clone().into()).map_err(|(path, mismatch)| {
-        let expected = match &mismatch {
-            Mismatch::Type { expected, .. } if !expected.ends_with("uint8") => expected.as_str(),
-            Mismatch::Type { .. } | Mismatch::Bytes(_) => "base64",
-            Mismatch::Quantity(_) => "a quantity",
-            Mismatch::Time(_) => "a time in RFC 3339",
-        };
-        match shown_path(&path, object, is_secret(type_def)).as_str() {
-            "" => format!("expected {expected}"),
-            path => format!("{path}: expected {expected}"),
+        match logged_path(&path, object, is_secret).as_str() {
+            "" => expectation(&mismatch),
+            path => format!("{path}: {}", expectation(&mismatch)),
         }
     })
 }
@@ -195,11 +240,19 @@ fn may_continue_any_value(node: &Value, key: &str) -> bool {
     }
 }
 
-/// `path` up to its first key that may be a value. That can be any key of a Secret's data.
-fn shown_path(path: &str, object: &Value, is_secret: bool) -> String {
-    let first = path.split(['.', '[']).next().unwrap_or_default();
-    if path == "<nil>" || (is_secret && matches!(first, "data" | "stringData")) {
-        return first.to_owned();
+/// Like [`shown_path`], but any key of a Secret's data may be a value.
+fn logged_path(path: &str, object: &Value, is_secret: bool) -> String {
+    match path.split(['.', '[']).next() {
+        Some(first @ ("data" | "stringData")) if is_secret => first.to_owned(),
+        _ => shown_path(path, object),
+    }
+}
+
+/// `path` up to its first key that may be a value.
+#[must_use]
+pub fn shown_path(path: &str, object: &Value) -> String {
+    if path == "<nil>" {
+        return path.to_owned();
     }
 
     let hidden = match follow(path, object) {
@@ -301,7 +354,7 @@ mod tests {
             ("other[0].name[a.b@c].d", "other[0].name[<hidden>]"),
             ("<nil>", "<nil>"),
         ] {
-            assert_eq!(shown_path(path, &object, false), shown);
+            assert_eq!(shown_path(path, &object), shown);
         }
     }
 
@@ -327,9 +380,11 @@ mod tests {
     }
 
     #[test]
-    fn a_problem_names_no_field_beside_a_value() {
-        let object = json!({ "env": [{ "value": "a", "rest": null }], "typo": 1, "a\"b": 1 });
+    fn a_problem_names_no_field_that_may_continue_a_value() {
+        let object = json!({ "env": [{ "value": "a", "rest": 1 }], "typo": 1, "a\"b": 1,
+            "bäre": null });
         for (problem, shown) in [
+            (r#"unknown field "bäre""#, r#"unknown field "<hidden>""#),
             (r#"unknown field "typo""#, r#"unknown field "typo""#),
             (r#"unknown field "env[0].rest""#, r#"unknown field "env[0].<hidden>""#),
             (r#"duplicate field "a\"b""#, r#"duplicate field "<hidden>""#),

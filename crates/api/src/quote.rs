@@ -34,8 +34,7 @@ pub fn leading_string(text: &str) -> Option<&str> {
 }
 
 /// The offset of the first double quote that is not escaped.
-#[must_use]
-pub fn closing_quote(text: &str) -> Option<usize> {
+fn closing_quote(text: &str) -> Option<usize> {
     let mut is_escaped = false;
     text.bytes().position(|byte| {
         let closes = byte == b'"' && !is_escaped;

@@ -1,9 +1,11 @@
 //! The Status object, which is the response to a request that returns no other object.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::loggable::invalid_fields;
+use crate::loggable::{invalid_fields, may_hold_password};
 use crate::quote::go_quote;
 
 /// Why a request failed, as `status.reason`.
@@ -57,6 +59,9 @@ pub struct Status {
     /// What a log may say about the failure. Clients do not get it.
     #[serde(skip)]
     loggable_cause: Option<Box<LoggableCause>>,
+    /// Whether the message may quote so much of an object that a command must not print it.
+    #[serde(skip)]
+    is_private: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -119,6 +124,12 @@ pub struct Cause {
     /// The path of the field.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub field: String,
+    /// The broken rule in words that quote no value, for the log. Empty if there are none.
+    #[serde(skip)]
+    pub rule: Cow<'static, str>,
+    /// Whether the message may quote so much of an object that a command must not print it.
+    #[serde(skip)]
+    pub is_private: bool,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
@@ -182,6 +193,7 @@ impl Status {
             details: None,
             code,
             loggable_cause: None,
+            is_private: false,
         }
     }
 
@@ -224,6 +236,19 @@ impl Status {
     pub fn with_loggable_message(self) -> Self {
         let message = self.message.clone();
         self.with_loggable_cause(message)
+    }
+
+    /// Declares that the message may quote any part of an object.
+    #[must_use]
+    pub fn with_private_message(self) -> Self {
+        Self { is_private: true, ..self }
+    }
+
+    /// Whether a command must print the loggable summary in place of the message.
+    #[must_use]
+    pub fn has_private_message(&self) -> bool {
+        let mut causes = self.details.iter().flat_map(|details| &details.causes);
+        self.is_private || causes.any(|it| it.is_private) || may_hold_password(&self.message)
     }
 
     /// Judges the keys in the loggable cause of [`Self::invalid`] by the invalid object. Only the
@@ -437,7 +462,7 @@ impl Status {
         let cause = Cause {
             reason: "ResourceVersionTooLarge".to_owned(),
             message: "Too large resource version".to_owned(),
-            field: String::new(),
+            ..Cause::default()
         };
         Self::timeout(&format!("Too large resource version: {requested}, current: {current}"))
             .with_details(Details {
@@ -486,6 +511,7 @@ mod tests {
                 reason: "R".to_owned(),
                 message: "value".to_owned(),
                 field: field.to_string(),
+                ..Cause::default()
             });
             let kind = GroupResource { group: "", resource: "Pod" };
             Status::invalid(kind, "a", "value", causes.collect()).loggable_summary()

@@ -19,6 +19,8 @@ mod tolerations;
 mod usage;
 
 use api::json::Fields;
+use api::loggable::shown_name;
+use api::quote::go_quote;
 use serde_json::{Value, json};
 
 pub use classes::{check_expansion, default_class, set_ingress_class, set_storage_class};
@@ -38,6 +40,25 @@ pub use tolerations::{TolerationSeconds, tolerate_node_failures};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Refusal(pub String);
+
+/// The field of a pod that has a value in place of an object's name, if `refusal` quotes that value.
+/// Plugins look these names up before they are validated.
+#[must_use]
+pub fn quoted_value_in_reference(pod: &Value, refusal: &str) -> Option<String> {
+    let spec = pod.member("spec");
+    let is_quoted_value = |name: &str| {
+        shown_name(name) != name && (refusal.contains(name) || refusal.contains(&go_quote(name)))
+    };
+
+    let named = ["serviceAccountName", "priorityClassName", "runtimeClassName"]
+        .map(|field| (field, spec.text(field)));
+    let volumes = spec.items("volumes").iter();
+    let mounted = volumes.map(|it| ("volumes", it.member("secret").text("secretName")));
+    let pulled =
+        spec.items("imagePullSecrets").iter().map(|it| ("imagePullSecrets", it.text("name")));
+    let mut references = named.into_iter().chain(mounted).chain(pulled);
+    references.find(|(_, name)| is_quoted_value(name)).map(|(field, _)| format!("spec.{field}"))
+}
 
 /// TaintNodesByCondition: adds the `not-ready` taint to a new node, whatever its status is.
 pub fn taint_node(node: &mut Value) {

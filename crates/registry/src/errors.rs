@@ -7,6 +7,7 @@ use api::status::{Cause, Details, GroupResource, Reason, Status};
 use https::log_limit::LogLimit;
 use patch::PatchError;
 use patch::managed::ApplyError;
+use patch::typed::{self, Duplicates};
 use serde_json::Value;
 use storage::cache::ReadError;
 use tasks::shortage::Shortage;
@@ -145,12 +146,13 @@ pub fn patch(error: PatchError) -> Status {
 pub fn apply(error: ApplyError) -> Status {
     match error {
         ApplyError::BadRequest(text) => Status::bad_request(text),
-        ApplyError::Internal(text) => Status::other(text),
+        ApplyError::Internal(text) => Status::other(text).with_private_message(),
         ApplyError::Conflict(conflicts) => {
             let causes = conflicts.causes().into_iter().map(|cause| Cause {
                 reason: "FieldManagerConflict".to_owned(),
                 message: cause.message,
                 field: cause.field,
+                ..Cause::default()
             });
             let details = Details { causes: causes.collect(), ..Details::default() };
             Status::failure(409, Some(Reason::Conflict), conflicts.to_string())
@@ -160,7 +162,7 @@ pub fn apply(error: ApplyError) -> Status {
 }
 
 /// Names for the log the field of `applied` that has made an apply fail. kube-apiserver reports an
-/// unknown field or a wrong type as a 500, which looks like the server's fault.
+/// unknown field, a wrong type or a repeated item as a 500, which looks like the server's fault.
 #[must_use]
 pub fn with_apply_cause(
     status: Status,
@@ -168,12 +170,18 @@ pub fn with_apply_cause(
     body_bytes: usize,
     applied: &Value,
 ) -> Status {
-    let lacks_cause = status.code == 500 && status.loggable_cause().is_none();
-    match lacks_cause.then(|| loggable::apply_failure(type_def, body_bytes, applied)).flatten() {
-        Some(cause) => status.with_loggable_cause(cause),
-        None => status,
+    if status.code != 500 || status.loggable_cause().is_some() {
+        return status;
     }
+    let cause = loggable::apply_failure(type_def, body_bytes, applied).or_else(|| {
+        let invalid = typed::validate(type_def, applied, Duplicates::Refused).err()?;
+        let fault = invalid.first_list_fault()?;
+        Some(format!("{}: {}", loggable::shown_path(fault.path(), applied), fault.why))
+    });
+    status.with_loggable_cause(cause.as_deref().unwrap_or(NOT_MERGED))
 }
+
+const NOT_MERGED: &str = "the applied fields cannot be merged with the stored object";
 
 /// The message of a resourceVersion conflict.
 pub const MODIFIED: &str =

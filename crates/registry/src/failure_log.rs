@@ -22,6 +22,9 @@ pub const LASTING: Duration = Duration::from_secs(2);
 /// The maximum number of characters in a field of a line. Clients choose most of the names.
 const FIELD_CHARACTERS_MAX: usize = 500;
 
+/// The cause of a refusal lists several fields, each with its rule.
+const CAUSE_CHARACTERS_MAX: usize = 2500;
+
 /// Tests that expect refusals cause hundreds of distinct lines, which must not hide the next cause.
 type FailureLimit = LogLimit<1000>;
 
@@ -79,7 +82,7 @@ impl FailureLog {
             name = field(request.name),
             user = field(request.user),
             skipped = (skipped > 0).then_some(skipped),
-            cause = field(cause).map(tracing::field::display),
+            cause = field_of_at_most(cause, CAUSE_CHARACTERS_MAX).map(tracing::field::display),
             "a request was refused"
         );
     }
@@ -140,7 +143,7 @@ impl FailureLog {
             name = field(name),
             container = field(container),
             skipped = (skipped > 0).then_some(skipped),
-            cause = field(cause).map(tracing::field::display),
+            cause = field_of_at_most(cause, CAUSE_CHARACTERS_MAX).map(tracing::field::display),
             "a Warning Event was recorded"
         );
         true
@@ -224,13 +227,17 @@ fn may_hold_password(image: &str) -> bool {
 }
 
 fn subject(fields: &[&str]) -> String {
-    fields.iter().map(|text| format!("{text:.FIELD_CHARACTERS_MAX$}\n")).collect()
+    fields.iter().map(|text| format!("{text:.CAUSE_CHARACTERS_MAX$}\n")).collect()
 }
 
 /// Shortens and escapes a field; `None` if it is empty. The program's own subscriber escapes lines
 /// too, but a `TestServer` logs to the subscriber of its user.
 fn field(text: &str) -> Option<String> {
-    let short = format!("{text:.FIELD_CHARACTERS_MAX$}");
+    field_of_at_most(text, FIELD_CHARACTERS_MAX)
+}
+
+fn field_of_at_most(text: &str, characters: usize) -> Option<String> {
+    let short = format!("{text:.characters$}");
     (!text.is_empty()).then(|| without_log_commands(&printable(&short)))
 }
 

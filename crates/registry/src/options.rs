@@ -113,7 +113,7 @@ impl DeleteOptions {
     }
 }
 
-fn unsafe_delete_error(why: &str) -> Error {
+fn unsafe_delete_error(why: impl Into<validation::field::Detail>) -> Error {
     let path = Path::new("ignoreStoreReadErrorWithClusterBreakingPotential");
     Error::invalid(&path, validation::field::Shown::json(&true), why)
 }
@@ -131,7 +131,7 @@ fn unsafe_delete_conflicts(options: &meta::DeleteOptions) -> Vec<Error> {
     ];
     let conflicts = given.into_iter().filter(|(_, is_given)| *is_given);
     conflicts
-        .map(|(name, _)| unsafe_delete_error(&format!("cannot be set together with .{name}")))
+        .map(|(name, _)| unsafe_delete_error(format!("cannot be set together with .{name}")))
         .collect()
 }
 

@@ -42,8 +42,10 @@ fn lines(server: &Running, message: &str, fields: &[&str]) -> Vec<String> {
     shown.collect()
 }
 
+/// The refusals, without the examples that follow the rule of a name's format.
 fn refusals(server: &Running) -> Vec<String> {
-    lines(server, REFUSED, &["code", "verb", "resource", "name", "cause"])
+    let logged = lines(server, REFUSED, &["code", "verb", "resource", "name", "cause"]);
+    logged.iter().map(|line| line.split(" must consist of").next().unwrap().to_owned()).collect()
 }
 
 #[track_caller]
@@ -166,7 +168,7 @@ fn a_refusal_is_logged_once_with_its_cause() {
     assert_eq!(
         logged,
         [
-            "422 create services first spec.ports[0].name: FieldValueInvalid",
+            "422 create services first spec.ports[0].name: FieldValueInvalid: a lowercase RFC 1123 label",
             "404 create configmaps a namespaces \"nope\" not found",
             "404 patch widgets.example.com/status w the CRD has no status subresource in v1",
             "404 watch gadgets.example.com this kind is not served in v1; is its CRD installed?",
@@ -203,7 +205,12 @@ fn what_passing_tests_meet_is_not_logged() {
     assert_eq!(refusals(&server), [""; 0]);
 
     assert_eq!(server.status(&invalid("kubectl-kuttl/v0.0.0")), 422);
-    assert_eq!(refusals(&server), ["422 create configmaps _ metadata.name: FieldValueInvalid"]);
+    assert_eq!(
+        refusals(&server),
+        [
+            "422 create configmaps _ metadata.name: FieldValueInvalid: a lowercase RFC 1123 subdomain"
+        ]
+    );
 }
 
 #[test]
@@ -244,7 +251,10 @@ fn errors_that_quote_a_value_are_logged_without_it() {
         post("secrets", with_name("a", json!({ "kind": SECRET }))),
         patch(&format!("{DEFAULT}/secrets/s"), json!({ "type": 1 })),
         patch(&format!("{jobs}/j"), new_template),
-        post("configmaps", json!({ "metadata": { "name": "a", "labels": { "a": SECRET } } })),
+        post(
+            "configmaps",
+            json!({ "metadata": { "name": "a", "labels": { "a": "hunter2".repeat(10) } } }),
+        ),
         json_call("POST", WIDGETS, widget("a", json!({ "word": SECRET }))),
         json_call("POST", WIDGETS, json!({ "spec": { "word": SECRET } })),
         Call::of("GET", format!("{DEFAULT}/pods?fieldSelector=hunter2")),
@@ -257,12 +267,12 @@ fn errors_that_quote_a_value_are_logged_without_it() {
     assert_eq!(
         refusals(&server),
         [
-            "422 create secrets a data: FieldValueInvalid",
+            "422 create secrets a data: FieldValueInvalid: a valid config key",
             "400 create secrets expected kind Secret and apiVersion v1",
             "422 patch secrets s type: expected v1.SecretType",
-            "422 patch jobs.batch j spec.template: FieldValueInvalid",
-            "422 create configmaps a metadata.labels: FieldValueInvalid",
-            "422 create widgets.example.com a spec.word: FieldValueInvalid",
+            "422 patch jobs.batch j spec.template: FieldValueInvalid: field is immutable",
+            "422 create configmaps a metadata.labels: FieldValueInvalid: must be no more than 63 bytes",
+            "422 create widgets.example.com a spec.word: FieldValueInvalid: failed rule: self == 'ok'",
             "400 create widgets.example.com expected kind Widget and apiVersion example.com/v1",
             "400 list pods",
             "400 list secrets",
@@ -289,7 +299,7 @@ fn a_refused_body_is_logged_with_its_field_and_what_was_expected() {
         (create("configmaps", "data: {$V"), "400 the body is not valid YAML"),
         (
             create("resourcequotas", "spec: {hard: {cpu: $V}}"),
-            "400 spec.hard.cpu: expected a quantity",
+            "400 spec.hard.cpu: expected a quantity, such as 500m or 2Gi",
         ),
         (
             create("services", "spec: {ports: [{port: $V}]}"),
@@ -302,8 +312,20 @@ fn a_refused_body_is_logged_with_its_field_and_what_was_expected() {
         (apply("configmaps", "ConfigMap", "data: [$V]"), "500 data: expected map[string]string"),
         (apply("secrets", "Secret", "stringData: {$V: 1}"), "500 stringData: expected string"),
         (
-            create("secrets", "metadata: {name: a, labels: {a: $V}}"),
-            "422 metadata.labels: FieldValueInvalid",
+            create("secrets", "metadata: {name: a, labels: {/a: $V}}"),
+            "422 metadata.labels: FieldValueInvalid: prefix part must be non-empty, \
+             metadata.labels: FieldValueInvalid: a valid label must be an empty string or consist of \
+             alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric \
+             character (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is \
+             '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')",
+        ),
+        (
+            apply("pods", "Pod", "spec: {containers: [{name: c, env: [{name: $V}, {name: $V}]}]}"),
+            "500 spec.containers[0].env: duplicate entries: item 1 has the name of an earlier item",
+        ),
+        (
+            apply("services", "Service", "spec: {ports: [{port: 1}, {port: 2}, {port: 1}]}"),
+            "500 spec.ports: duplicate entries: item 2 has the port and protocol of an earlier item",
         ),
     ] {
         server.response(&call);
@@ -346,6 +368,52 @@ fn a_key_that_may_be_part_of_a_value_is_not_logged() {
         let cause = lines(&server, REFUSED, &["cause"]).pop().unwrap();
         assert!(cause.starts_with(&format!("{field}: FieldValue")), "{cause}");
     }
+    assert_no_value(&server);
+}
+
+#[test]
+fn a_schema_rule_is_logged_without_the_value_that_breaks_it() {
+    let server = start(&[]);
+    let checked = json!([{ "rule": "self == ''", "message": "must be émpty" }]);
+    let mut version = widget_version();
+    version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"] = json!({
+        "pattern": { "type": "string", "pattern": "^git@" },
+        "format": { "type": "string", "format": "date" },
+        "enum": { "type": "string", "enum": ["a", "b"] },
+        "cel": { "type": "string", "maxLength": 20, "x-kubernetes-validations": checked },
+    });
+    install_widgets(&server, version);
+
+    for (field, expected) in [
+        ("pattern", "spec.pattern: FieldValueInvalid: should match '^git@'"),
+        ("format", "spec.format: FieldValueTypeInvalid: must be of type date"),
+        ("enum", r#"spec.enum: FieldValueNotSupported: supported values: "a", "b""#),
+        ("cel", "spec.cel: FieldValueInvalid: must be émpty"),
+    ] {
+        let call = json_call("POST", WIDGETS, widget("a", json!({ field: SECRET })));
+        assert_eq!(server.status(&call), 422);
+        let cause = lines(&server, REFUSED, &["cause"]).pop().unwrap();
+        assert!(cause.starts_with(expected), "{cause}");
+    }
+    assert_no_value(&server);
+}
+
+#[test]
+fn a_value_in_place_of_a_name_is_not_logged() {
+    let server = start(&[]);
+    server.wait_for_status(&format!("{DEFAULT}/serviceaccounts/default"), 200);
+    let fields = ["serviceAccountName", "priorityClassName", "runtimeClassName"];
+    for field in fields {
+        let spec = json!({ field: "hunter2\"é", "containers": [{ "name": "c", "image": "i" }] });
+        send_leaking(&server, &post("pods", with_name("a", json!({ "spec": spec }))));
+    }
+    let event = json!({ "type": "Warning", "reason": "password=hunter2",
+        "involvedObject": { "namespace": "default" } });
+    server.create(&format!("{DEFAULT}/events"), with_name("e", event));
+
+    let expected = fields.map(|field| format!("spec.{field}: <hidden> is not a name"));
+    assert_eq!(lines(&server, REFUSED, &["cause"]), expected);
+    assert_eq!(lines(&server, EVENT, &["reason"]), ["<hidden>"]);
     assert_no_value(&server);
 }
 
@@ -559,7 +627,6 @@ fn a_warning_is_logged_with_its_text_only_if_that_has_only_names() {
             "widgets.example.com w example.com/v1 Widget is deprecated",
             "widgets.example.com w unknown field \"spec.wörd\"",
             "secrets s unknown or duplicate field (not shown, as it may be part of a value)",
-            "services s not shown, as it may quote a value",
         ]
     );
 }

@@ -7,8 +7,9 @@ use std::fs;
 
 use e2e::rng::SeededRng;
 use e2e::server::Backend;
+use serde_json::json;
 
-use crate::support::launch;
+use crate::support::{crd, crd_version, launch};
 
 /// A part of each value. It is a number or a string, depending on what surrounds it.
 const MARKER: &str = "987654321";
@@ -53,23 +54,27 @@ fn an_error_names_its_cause_but_no_value() {
         (POD, "{name: c, env: [{name: A, value: V}]}", "string"),
         (POD, "{name: c, args: \"a\\nV\", zzz: 1}", "args"),
         (POD, "{name: c, ports: [{containerPort: V000}]}", "Port"),
-        (POD, "{name: c, env: [{name: A, value: a,amqp://u:V@b}]}", "amqp://<hidden>@b"),
-        (POD, "{name: c, env: [{name: A, value: amqp://u:xV,éV@b}]}", ".<hidden>@b"),
+        (POD, "{name: c, env: [{name: A, value: a,amqp://u:V@b}]}", "env[0].<hidden>"),
+        (POD, "{name: c, env: [{name: A, value: a,xV}]}", "env[0].<hidden>"),
+        (POD, "{name: c, image: i, workingDir: a,xV}", "containers[0].<hidden>"),
+        (POD, "{name: c, resources: {limits: {cpu: xV}}}", "expected a quantity"),
+        (MAP, "metadata: {name: a, creationTimestamp: xV}", "expected a time"),
+        (POD, "{name: c, env: [{name: A, value: amqp://u:xV,éV@b}]}", ".<hidden>"),
         (POD, "{name: c, env: [{name: A, value: amqp://u:V,aV,b\"V.V@b}]}", ".<hidden>"),
-        (POD, "{name: c, image: amqp://u:xV,V@b, ports: [{name: amqp://u:xV,V@b}]}", "<hidden>@b"),
-        (MAP, "metadata: {name: a, labels: {a: amqp://u:xV,V@b}}", "<hidden>@b"),
-        (MAP, "metadata: {name: a, finalizers: [amqp://u:V,xV,V@b]}", "\"<hidden>\""),
-        (MAP, "metadata: {name: amqp://u:xV,V@b}", "amqp://<hidden>"),
+        (POD, "{name: c, image: amqp://u:xV,V@b, ports: [{name: amqp://u:xV,V@b}]}", "<hidden>"),
+        (MAP, "metadata: {name: a, labels: {a: amqp://u:xV,V@b}}", "a valid label must be"),
+        (MAP, "metadata: {name: a, finalizers: [amqp://u:V,V@b]}", "metadata.finalizers"),
+        (MAP, "metadata: {name: amqp://u:xV,V@b}", "may not contain '/'"),
         (
             POD,
             "{name: c, args: [http://0:x, c, a@b], ports: [{name: c_}]}",
             "containers[0].ports[0]",
         ),
         (WEBHOOK, "clientConfig: {url: 'https://V:V@a'}", "user information is not permitted"),
-        (POD, "{name: c, env: [{name: A, value: a,amqp://u:V V@b}]}", "amqp://<hidden>@b"),
-        (WEBHOOK, "clientConfig: {url: 'https://u:xV#V@a'}", "invalid port"),
+        (POD, "{name: c, env: [{name: A, value: a,amqp://u:V V@b}]}", "env[0].<hidden>"),
+        (WEBHOOK, "clientConfig: {url: 'https://u:xV#V@a'}", "url must be a valid URL"),
         (WEBHOOK, "clientConfig: {url: 'https://u:1?V@a'}", "query parameters"),
-        (WEBHOOK, "clientConfig: {url: 'https://u:xV/ V@a'}", "invalid port"),
+        (WEBHOOK, "clientConfig: {url: 'https://u:xV/ V@a'}", "url must be a valid URL"),
         (NAMED, "stringData: |\n  a\n  V", "stringData: must be of type object, not string"),
         (NAMED, "stringData:\n  a: x\nV  b: y", "unknown field (not shown"),
         (NAMED, "stringdata: {a: xV}", "stringdata"),
@@ -91,6 +96,53 @@ fn an_error_names_its_cause_but_no_value() {
             assert!(!output.contains(MARKER), "{rest}: {output}");
         }
     }
+}
+
+#[test]
+fn load_names_the_rule_of_a_refused_update_without_the_objects_other_values() {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Memory);
+    let spec = "{restartPolicy: Never, containers: [{name: c, image: i, workingDir: DIR, \
+        env: [{name: A, value: éV}]}]}";
+    let job = format!("apiVersion: batch/v1\nkind: Job\nspec: {{template: {{spec: {spec}}}}}");
+    let pod = format!("apiVersion: v1\nkind: Pod\nspec: {spec}");
+
+    for (data, manifest, cause) in [
+        ("--data-dir=job", job, "spec.template: FieldValueInvalid: field is immutable"),
+        ("--data-dir=pod", pod, "spec: FieldValueForbidden: pod updates may not change fields"),
+    ] {
+        let load = |directory: &str| {
+            let text = manifest.replace("DIR", directory).replace("éV", &format!("é{MARKER}"));
+            fs::write(folder.path().join("a"), text + "\nmetadata: {name: a}").unwrap();
+            let command = ["run", "--storage-backend=sled", data, "--load=a", "--", "true"];
+            launch.run_to_end(&command).unwrap()
+        };
+        assert!(load("one").status.success());
+
+        let log = load("two").stderr;
+        assert!(log.contains(cause) && !log.contains(MARKER), "{log}");
+    }
+}
+
+#[test]
+fn validate_prints_a_pattern_unchanged_and_no_value_of_the_wrong_format() {
+    let folder = tempfile::tempdir().unwrap();
+    let properties = json!({ "url": { "type": "string", "pattern": "^(https://|git@).+$" },
+        "key": { "type": "string", "format": "byte" } });
+    let schema = json!({ "type": "object", "properties": properties });
+    let definition = crd("widgets", "Widget", &[crd_version("v1", &schema)]);
+    let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
+        "metadata": { "name": "a" }, "url": MARKER, "key": format!("é{MARKER}") });
+    fs::write(folder.path().join("a"), format!("{definition}\n{widget}")).unwrap();
+
+    let ended = launch(folder.path(), Backend::Memory).run_to_end(&["validate", "a"]).unwrap();
+    let output = ended.stdout + &ended.stderr;
+    assert!(
+        output.contains("url: FieldValueInvalid: should match '^(https://|git@).+$'"),
+        "{output}"
+    );
+    assert!(output.contains("key: FieldValueTypeInvalid: must be of type byte"), "{output}");
+    assert!(!output.contains(MARKER), "{output}");
 }
 
 #[test]

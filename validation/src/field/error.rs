@@ -1,10 +1,15 @@
 //! A validation error for one field.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use serde::Serialize;
 
+use api::loggable::may_hold_password;
 use api::quote::go_quote;
+use api::status::Cause;
+
+use super::Detail;
 
 /// The type of a field error, as `field.ErrorType` in Kubernetes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -125,6 +130,11 @@ impl Shown {
     pub fn text(&self) -> &str {
         &self.0
     }
+
+    /// Also true of Go's own syntax, which older releases print, such as `[]string{"a"}`.
+    fn is_object_or_list(&self) -> bool {
+        !self.0.starts_with('"') && self.0.contains(['{', '['])
+    }
 }
 
 impl From<&str> for Shown {
@@ -180,6 +190,10 @@ pub struct Error {
     pub value: Shown,
     /// The human-readable explanation; may be empty.
     pub detail: String,
+    /// The broken rule in words that quote no value, for the log. Empty if there are none.
+    pub rule: Cow<'static, str>,
+    /// Whether the message may quote a secret, although its form does not show that.
+    pub is_private: bool,
     /// The name of the rule that produced the error; may be empty.
     pub origin: Origin,
     /// Set on a handwritten error if a declarative validation tag reports the same error.
@@ -195,14 +209,16 @@ impl Error {
         error_type: ErrorType,
         path: &impl fmt::Display,
         value: Shown,
-        detail: impl Into<String>,
+        detail: impl Into<Detail>,
     ) -> Self {
-        let detail = detail.into();
+        let Detail { text, rule } = detail.into();
         Self {
             error_type,
             field: path.to_string(),
             value,
-            detail,
+            detail: text,
+            rule,
+            is_private: false,
             origin: "",
             covered: false,
             level: Level::Standard,
@@ -214,18 +230,18 @@ impl Error {
     pub fn invalid(
         path: &impl fmt::Display,
         value: impl Into<Shown>,
-        detail: impl Into<String>,
+        detail: impl Into<Detail>,
     ) -> Self {
         Self::new(ErrorType::Invalid, path, value.into(), detail)
     }
 
     /// A `Required value` error.
-    pub fn required(path: &impl fmt::Display, detail: impl Into<String>) -> Self {
+    pub fn required(path: &impl fmt::Display, detail: impl Into<Detail>) -> Self {
         Self::new(ErrorType::Required, path, Shown::null(), detail)
     }
 
     /// A `Forbidden` error.
-    pub fn forbidden(path: &impl fmt::Display, detail: impl Into<String>) -> Self {
+    pub fn forbidden(path: &impl fmt::Display, detail: impl Into<Detail>) -> Self {
         Self::new(ErrorType::Forbidden, path, Shown::null(), detail)
     }
 
@@ -233,7 +249,7 @@ impl Error {
     pub fn type_invalid(
         path: &impl fmt::Display,
         value: impl Into<Shown>,
-        detail: impl Into<String>,
+        detail: impl Into<Detail>,
     ) -> Self {
         Self::new(ErrorType::TypeInvalid, path, value.into(), detail)
     }
@@ -255,14 +271,14 @@ impl Error {
         } else {
             format!("supported values: {}", quoted.join(", "))
         };
-        Self::new(ErrorType::NotSupported, path, value.into(), detail)
+        Self::new(ErrorType::NotSupported, path, value.into(), Detail::rule(detail))
     }
 
     /// A `Too long` error for a string of more than `bytes_max` bytes.
     #[must_use]
     pub fn too_long(path: &impl fmt::Display, bytes_max: usize) -> Self {
         let detail = format!("may not be more than {}", count_with_unit(bytes_max, "byte"));
-        Self::new(ErrorType::TooLong, path, Shown::null(), detail)
+        Self::new(ErrorType::TooLong, path, Shown::null(), Detail::rule(detail))
     }
 
     /// A `Too long` error for a string of more than `characters_max` characters.
@@ -270,32 +286,32 @@ impl Error {
     pub fn too_many_characters(path: &impl fmt::Display, characters_max: usize) -> Self {
         let detail =
             format!("may not be more than {}", count_with_unit(characters_max, "character"));
-        Self::new(ErrorType::TooLong, path, Shown::null(), detail)
+        Self::new(ErrorType::TooLong, path, Shown::null(), Detail::rule(detail))
     }
 
     /// A `Too short` error for a string of fewer than `characters_min` characters.
     #[must_use]
     pub fn too_short(path: &impl fmt::Display, characters_min: usize) -> Self {
         let detail = format!("must be at least {}", count_with_unit(characters_min, "character"));
-        Self::new(ErrorType::TooShort, path, Shown::null(), detail)
+        Self::new(ErrorType::TooShort, path, Shown::null(), Detail::rule(detail))
     }
 
     /// A `Too many` error for a collection of more than `items_max` items.
     #[must_use]
     pub fn too_many(path: &impl fmt::Display, count: usize, items_max: usize) -> Self {
         let detail = format!("must have at most {}", count_with_unit(items_max, "item"));
-        Self::new(ErrorType::TooMany, path, count.into(), detail)
+        Self::new(ErrorType::TooMany, path, count.into(), Detail::rule(detail))
     }
 
     /// A `Too few` error for a collection of fewer than `items_min` items.
     #[must_use]
     pub fn too_few(path: &impl fmt::Display, count: usize, items_min: usize) -> Self {
         let detail = format!("must have at least {}", count_with_unit(items_min, "item"));
-        Self::new(ErrorType::TooFew, path, count.into(), detail)
+        Self::new(ErrorType::TooFew, path, count.into(), Detail::rule(detail))
     }
 
     /// An `Internal error`: validation itself failed.
-    pub fn internal(path: &impl fmt::Display, detail: impl Into<String>) -> Self {
+    pub fn internal(path: &impl fmt::Display, detail: impl Into<Detail>) -> Self {
         Self::new(ErrorType::Internal, path, Shown::null(), detail)
     }
 
@@ -304,6 +320,12 @@ impl Error {
     pub fn with_origin(mut self, origin: Origin) -> Self {
         self.origin = origin;
         self
+    }
+
+    /// Declares that the message may quote a secret, so that commands print only the rule.
+    #[must_use]
+    pub fn private(self) -> Self {
+        Self { is_private: true, ..self }
     }
 
     /// Marks this handwritten error as covered, meaning that a declarative validation tag reports
@@ -338,6 +360,25 @@ impl Error {
         }
         text
     }
+
+    /// The error as the cause of a Status.
+    #[must_use]
+    pub fn cause(&self) -> Cause {
+        let message = self.body();
+        // An object, a list or a diff has values that have nothing to do with the mistake.
+        let is_private = self.is_private
+            || self.value.is_object_or_list()
+            || self.detail.contains('\n')
+            || may_hold_password(&message)
+            || may_hold_password(&self.field);
+        Cause {
+            reason: self.error_type.reason().to_owned(),
+            message,
+            field: self.field.clone(),
+            rule: self.rule.clone(),
+            is_private,
+        }
+    }
 }
 
 fn count_with_unit(count: usize, unit: &str) -> String {
@@ -370,6 +411,25 @@ mod tests {
         assert_eq!(Error::invalid(&path, "x<y", "").body(), "Invalid value: \"x<y\"");
         let named = Error::invalid(&path, Shown::json(&"x<y"), "");
         assert_eq!(named.body(), "Invalid value: \"x\\u003cy\"");
+    }
+
+    #[test]
+    fn only_a_constant_or_marked_detail_is_a_rule() {
+        let rule = |detail: Detail| Error::invalid(&"a", "é", detail).cause().rule;
+        assert_eq!(rule("must be short".into()), "must be short");
+        assert_eq!(rule("é is too long".to_owned().into()), "");
+        assert_eq!(rule(Detail::rule("at most 3".to_owned())), "at most 3");
+    }
+
+    #[test]
+    fn a_message_with_an_object_a_list_a_diff_or_a_url_is_private() {
+        let is_private =
+            |value: Shown, detail| Error::invalid(&"a", value, detail).cause().is_private;
+        assert!(!is_private("{é}".into(), "must be short"));
+        assert!(is_private(Shown::json(&["é"]), ""));
+        assert!(is_private(Shown::plain("core.Probe{Port:1}".to_owned()), ""));
+        assert!(is_private(Shown::null(), "is immutable\n- a\n+ b"));
+        assert!(is_private("é@host".into(), "") && is_private("amqp://u:é".into(), ""));
     }
 
     #[test]

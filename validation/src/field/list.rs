@@ -5,7 +5,7 @@ use std::fmt;
 
 use api::status::Cause;
 
-use super::{Error, Path, Shown};
+use super::{Detail, Error, Path, Shown};
 
 /// The memory limit for one error list. Without it, a small request could use a lot of memory: a
 /// three-byte list item can cause kilobytes of errors, and building the Status response copies them
@@ -46,9 +46,11 @@ impl ErrorList {
     }
 
     /// Adds an `Invalid value` error for each message that a format check returned for `text`.
+    /// The log shows these messages, so they must not quote the object.
     pub fn push_invalid(&mut self, path: &impl fmt::Display, text: &str, messages: Vec<String>) {
         if !messages.is_empty() {
-            self.extend(messages.into_iter().map(|message| Error::invalid(path, text, message)));
+            let rules = messages.into_iter().map(Detail::rule);
+            self.extend(rules.map(|rule| Error::invalid(path, text, rule)));
         }
     }
 
@@ -93,12 +95,7 @@ impl ErrorList {
     /// The errors as the causes of a Status.
     #[must_use]
     pub fn causes(&self) -> Vec<Cause> {
-        let cause = |error: &Error| Cause {
-            reason: error.error_type.reason().to_owned(),
-            message: error.body(),
-            field: error.field.clone(),
-        };
-        self.errors.iter().map(cause).collect()
+        self.errors.iter().map(Error::cause).collect()
     }
 }
 

@@ -68,6 +68,8 @@ fn error(recorded: &Value) -> Error {
         field: text(recorded, "field").to_owned(),
         value,
         detail: text(recorded, "detail").to_owned(),
+        rule: "".into(),
+        is_private: false,
         origin: match text(recorded, "origin") {
             "minimum" => "minimum",
             "maximum" => "maximum",

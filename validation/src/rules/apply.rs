@@ -9,7 +9,7 @@ use super::engine::{RuleEngine, RuleOutcome, ValueNode};
 use super::formats;
 use super::plan::ItemIdentity;
 use super::value::{MaybeNil, NonNil};
-use crate::field::{Error, Level, PathRef, Shown};
+use crate::field::{Detail, Error, Level, PathRef, Shown};
 use api::quote::go_quote;
 
 impl RuleEngine<'_> {
@@ -199,11 +199,11 @@ impl RuleEngine<'_> {
             Rule::Minimum(bound)
                 if self.typed_values().is_below(node.value_type, non_nil, *bound) =>
             {
-                let detail = format!("must be greater than or equal to {bound}");
+                let detail = Detail::rule(format!("must be greater than or equal to {bound}"));
                 error("minimum", Error::invalid(path, shown(), detail))
             }
             Rule::Maximum(bound) if non_nil.int() > *bound => {
-                let detail = format!("must be less than or equal to {bound}");
+                let detail = Detail::rule(format!("must be less than or equal to {bound}"));
                 error("maximum", Error::invalid(path, shown(), detail))
             }
             Rule::MinLength(min) if characters() < *min => {

@@ -2,7 +2,7 @@
 
 use validation_tags::Format;
 
-use crate::field::{Error, PathRef, Shown};
+use crate::field::{Detail, Error, PathRef, Shown};
 use crate::format::{self, Unit};
 
 const SUBDOMAIN_BYTES_MAX: usize = 253;
@@ -17,11 +17,11 @@ pub(super) fn check(
     shown: &dyn Fn() -> Shown,
 ) -> Vec<Error> {
     let invalid = |messages: Vec<String>| -> Vec<Error> {
-        messages.into_iter().map(|message| Error::invalid(path, shown(), message)).collect()
+        messages.into_iter().map(|it| Error::invalid(path, shown(), Detail::rule(it))).collect()
     };
     // Some formats report the bad value as a plain string, whatever the field's type is.
     let plain = |messages: Vec<String>| -> Vec<Error> {
-        messages.into_iter().map(|message| Error::invalid(path, text, message)).collect()
+        messages.into_iter().map(|it| Error::invalid(path, text, Detail::rule(it))).collect()
     };
 
     let errors = match format {

@@ -9,12 +9,31 @@ use axum::response::Response;
 use registry::failure_log::{FailureLog, LoggedRequest};
 
 use crate::connections::ConnectionInfo;
-use crate::serving::request::{LoggedWarning, ReceivedRequest, RequestContext};
+use crate::serving::request::{ReceivedRequest, RequestContext, Warning};
 use crate::serving::response::{RequestFailure, failure_of};
 use crate::serving::server::Server;
 use crate::serving::target::Target;
 
-const HIDDEN_WARNING: &str = "not shown, as it may quote a value";
+/// What went wrong in a request of `--load`, which prints that itself. The encoded response would
+/// lack the wording for the log.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LoaderFindings {
+    pub(crate) warnings: Vec<Warning>,
+    pub(crate) refusal: Option<Status>,
+}
+
+impl LoaderFindings {
+    /// Reads a response that is not yet encoded.
+    pub(super) fn of(record: &RequestContext, response: &Response) -> Self {
+        let refusal = match failure_of(response) {
+            Some(RequestFailure::Status(status) | RequestFailure::Forbidden(status)) => {
+                Some(Status::clone(status))
+            }
+            _ => None,
+        };
+        Self { warnings: record.whole_warnings(), refusal }
+    }
+}
 
 /// Logs what goes wrong in one request.
 pub(super) struct FailureReporter<'a> {
@@ -33,7 +52,8 @@ impl<'a> FailureReporter<'a> {
     /// Logs the warnings of a response that is not yet encoded, and its refusal.
     pub(super) fn report(&self, record: &RequestContext, response: &Response) {
         let Some(info) = record.info.get() else { return };
-        let warnings = record.logged_warnings();
+        let warnings = record.whole_warnings().into_iter();
+        let warnings = Vec::from_iter(warnings.filter_map(|warning| warning.loggable));
         let refusal = self.refusal(record, info, response);
         let is_status_ignored =
             response.status().is_success() && record.is_status_ignored.load(Ordering::Relaxed);
@@ -49,11 +69,7 @@ impl<'a> FailureReporter<'a> {
             user: record.user.get().map_or("", |user| &user.name),
         };
         for warning in &warnings {
-            let text = match warning {
-                LoggedWarning::Hidden => HIDDEN_WARNING,
-                LoggedWarning::Names(text) => text,
-            };
-            self.log.warning(&request, text);
+            self.log.warning(&request, warning);
         }
         if is_status_ignored {
             self.log.ignored_status(&request);

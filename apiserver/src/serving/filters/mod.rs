@@ -44,6 +44,7 @@ use self::completion::{ClientDisconnectGuard, complete, may_exceed_send_buffer};
 use self::deadline::set_deadline;
 use self::dispatch::dispatch;
 use self::failures::FailureReporter;
+pub(crate) use self::failures::LoaderFindings;
 use self::impersonation::apply_impersonation;
 use crate::connections::{AbortResponse, ConnectionInfo, IncomingBody, RequestHandler};
 use crate::identity::access::PoolFull;
@@ -100,6 +101,7 @@ impl RequestHandler for FilterChain {
 async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body> {
     let record = Arc::clone(&received.record);
     let is_head = received.parts.method == Method::HEAD;
+    let is_loader = received.connection.is_loader;
     let log = AccessLog::of(&received);
     let failures = FailureReporter::of(server, &received);
     let trail = Trail::begin(server.audit.as_ref(), &record.audit);
@@ -118,6 +120,8 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     if let (Some(failures), Ok(response)) = (failures, &outcome) {
         failures.report(&record, response);
     }
+    let findings = outcome.as_ref().ok().filter(|_| is_loader);
+    let findings = findings.map(|response| Arc::new(LoaderFindings::of(&record, response)));
 
     // Encoding a large response must not block the connection's thread. So the encoding is declared
     // as CPU-heavy work, and queues for a time slice.
@@ -138,6 +142,9 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
         && let Some(running) = running
     {
         response = response.map(|body| server.draining.send(body, running));
+    }
+    if let Some(findings) = findings {
+        response.extensions_mut().insert(findings);
     }
     if let Some(log) = log {
         log.write(&record, &response);

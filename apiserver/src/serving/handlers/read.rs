@@ -68,7 +68,7 @@ fn malformed_version_error(call: &ResourceRequest, text: &str, why: &str) -> Sta
     if !call.server.registry.catalog.features().has(Change::InvalidGetRevision) {
         return Status::other(message);
     }
-    let errors = ErrorList::from_iter([Error::invalid(&"resourceVersion", text, why)]);
+    let errors = ErrorList::from_iter([Error::invalid(&"resourceVersion", text, why.to_owned())]);
     Status::invalid(call.resource.group_resource(), &call.name, &message, errors.causes())
 }
 

@@ -28,13 +28,12 @@ const AUDIT_ID_BYTES_MAX: usize = 1024;
 const WARNINGS_CHARS_MAX: usize = 4096;
 const CUT_WARNING_CHARS: usize = 256;
 
-/// What `--log-failures` may say about a warning, which depends on its origin.
+/// A warning for the client.
 #[derive(Debug, Clone)]
-pub(crate) enum LoggedWarning {
-    /// Nothing, because it may quote a value.
-    Hidden,
-    /// A text that the server has built from names.
-    Names(String),
+pub(crate) struct Warning {
+    pub text: String,
+    /// What a log may say about it, if its origin has built that from names.
+    pub loggable: Option<String>,
 }
 
 /// The context of one request.
@@ -68,7 +67,7 @@ pub(crate) struct RequestContext {
     pub(crate) received: Instant,
     /// The name of the object in the body of a POST, under `--log-failures`.
     pub(crate) name_in_body: OnceLock<String>,
-    pub(super) warnings: Mutex<Vec<(String, LoggedWarning)>>,
+    pub(super) warnings: Mutex<Vec<Warning>>,
     /// The values of all `Accept` headers, joined with commas.
     pub accept: String,
     accept_encoding: String,
@@ -170,38 +169,37 @@ impl RequestContext {
 
     /// Adds a warning whose text is not logged.
     pub(crate) fn warn(&self, text: String) {
-        self.add_warning(text, LoggedWarning::Hidden);
+        self.add_warning(text, None);
     }
 
     /// Adds the decoder's warnings about unknown and duplicate fields.
     pub(crate) fn warn_of_fields(&self, warnings: Vec<FieldWarning>) {
         for FieldWarning { text, loggable } in warnings {
-            self.add_warning(text, LoggedWarning::Names(loggable));
+            self.add_warning(text, Some(loggable));
         }
     }
 
     /// Adds a warning, for which the log gets `loggable`.
     pub(crate) fn warn_and_log_as(&self, text: String, loggable: &str) {
-        self.add_warning(text, LoggedWarning::Names(loggable.to_owned()));
+        self.add_warning(text, Some(loggable.to_owned()));
     }
 
     /// Adds a warning to the response, unless it is a duplicate or the size limit is reached. Empty
     /// warnings and those with control characters are dropped, as in kube-apiserver.
-    fn add_warning(&self, text: String, logged: LoggedWarning) {
+    fn add_warning(&self, text: String, loggable: Option<String>) {
         if text.is_empty() || text.contains(char::is_control) {
             return;
         }
         let mut warnings = self.warnings.lock();
-        let cut_chars = warnings.iter().flat_map(|(said, _)| said.chars().take(CUT_WARNING_CHARS));
-        if cut_chars.count() < WARNINGS_CHARS_MAX && warnings.iter().all(|(said, _)| *said != text)
-        {
-            warnings.push((text, logged));
+        let cut_chars = warnings.iter().flat_map(|said| said.text.chars().take(CUT_WARNING_CHARS));
+        if cut_chars.count() < WARNINGS_CHARS_MAX && warnings.iter().all(|said| said.text != text) {
+            warnings.push(Warning { text, loggable });
         }
     }
 
-    /// What may be logged of each warning.
-    pub(crate) fn logged_warnings(&self) -> Vec<LoggedWarning> {
-        self.warnings.lock().iter().map(|(_, logged)| logged.clone()).collect()
+    /// The warnings, each with what may be logged of it.
+    pub(crate) fn whole_warnings(&self) -> Vec<Warning> {
+        self.warnings.lock().clone()
     }
 
     /// Adds an annotation to the request's audit events. An existing value for the key is not
@@ -214,11 +212,11 @@ impl RequestContext {
     #[must_use]
     pub(crate) fn warnings(&self) -> Vec<String> {
         let warnings = self.warnings.lock();
-        let chars = warnings.iter().flat_map(|(text, _)| text.chars()).count();
+        let chars = warnings.iter().flat_map(|warning| warning.text.chars()).count();
         let chars_max = if chars > WARNINGS_CHARS_MAX { CUT_WARNING_CHARS } else { usize::MAX };
         let header =
             |text: &String| warning_header(&String::from_iter(text.chars().take(chars_max)));
-        warnings.iter().map(|(text, _)| header(text)).collect()
+        warnings.iter().map(|warning| header(&warning.text)).collect()
     }
 
     /// Returns the format for error responses. Falls back to indented JSON if the `Accept` header

@@ -1,25 +1,25 @@
 //! Sends manifests to the server from inside the process, as an administrator.
 
 use std::borrow::Cow;
-use std::cell::LazyCell;
 use std::sync::Arc;
 use std::time::Duration;
 
 use admission::dynamic::Exemption;
 use api::json::Fields as _;
+use api::loggable::may_hold_password;
 use api::quote::go_quote;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use http::header::{CONTENT_TYPE, USER_AGENT, WARNING};
+use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::{Method, Request, Response};
 use http_body_util::BodyExt as _;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
-use system::manifests::redaction::Redaction;
 use validation::format::path_segment;
 
 use super::order::{API_SERVICE, CRD, NAMESPACE, POD, RBAC_GROUP, RESOURCE_QUOTA};
+use super::response::LoadResponse;
 use super::{Manifest, ManifestError, ManifestFault, dump};
 use crate::connections::{ConnectionInfo, IncomingBody, RequestHandler as _};
 use crate::serving::filters::FilterChain;
@@ -38,8 +38,6 @@ const CONTROLLER_WAIT_MAX: Duration = Duration::from_secs(30);
 /// The timeout for best-effort waits on a controller. Startup continues if it expires.
 pub(super) const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
-
-const SECRET: (&str, &str) = ("", "Secret");
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
@@ -202,7 +200,7 @@ impl<'a> ManifestLoader<'a> {
             return Ok(Bytes::new());
         }
 
-        self.serve(request).await.into_body(manifest, action)
+        self.serve(request).await.into_body(self.catalog, manifest, action)
     }
 
     /// Passes a request through the server's filters.
@@ -235,10 +233,8 @@ impl<'a> ManifestLoader<'a> {
             }
         })?;
 
-        let segment = |field, name| {
-            let redacted = |why: String| manifest.redaction().apply(&why);
-            encode_path_segment(field, name).map_err(redacted).map_err(ManifestFault::Malformed)
-        };
+        let segment =
+            |field, name| encode_path_segment(field, name).map_err(ManifestFault::Malformed);
         let root = if resource.kind.group.is_empty() { "api" } else { "apis" };
         let mut path = format!("/{root}/{api_version}");
         let mut object = Cow::Borrowed(&manifest.object);
@@ -448,47 +444,6 @@ impl<'a> ManifestLoader<'a> {
     }
 }
 
-impl Manifest {
-    fn redaction(&self) -> Redaction {
-        Redaction::of(&self.object.clone().into())
-    }
-}
-
-/// The server's response to the request for a manifest.
-pub(super) struct LoadResponse(Response<Bytes>);
-
-impl LoadResponse {
-    /// Logs the warnings of a write, and returns the body unless the request was rejected.
-    pub(super) fn into_body(
-        self,
-        manifest: &Manifest,
-        action: ManifestAction,
-    ) -> Result<Bytes, ManifestFault> {
-        let (head, body) = self.0.into_parts();
-        let redaction = LazyCell::new(|| manifest.redaction());
-        if action == ManifestAction::Write {
-            for warning in head.headers.get_all(WARNING) {
-                let warning = String::from_utf8_lossy(warning.as_bytes());
-                let warning = redaction.apply(warning.trim_start_matches("299 - "));
-                tracing::warn!("{}: {warning}", manifest.location);
-            }
-        }
-        if head.status.is_success() {
-            return Ok(body);
-        }
-
-        let status = api::json::parse(&body).unwrap_or_default();
-        let message =
-            status["message"].as_str().map_or_else(|| String::from_utf8_lossy(&body), Into::into);
-        let secret_fault = (manifest.group_kind() == SECRET)
-            .then(|| kinds::secret_data::faults(&manifest.object.clone().into()).into_iter().next())
-            .flatten();
-        let message =
-            secret_fault.map_or_else(|| redaction.apply(&message), |fault| fault.to_string());
-        Err(ManifestFault::Rejected { code: head.status.as_u16(), message })
-    }
-}
-
 /// Polls until `is_done` holds, and returns whether it did within `limit`.
 async fn poll_until(limit: Duration, is_done: impl Fn() -> bool) -> bool {
     let done = async {
@@ -503,6 +458,9 @@ async fn poll_until(limit: Duration, is_done: impl Fn() -> bool) -> bool {
 /// would address a subresource.
 fn encode_path_segment(field: &str, name: &str) -> Result<String, String> {
     match path_segment(name).first() {
+        Some(why) if may_hold_password(name) => {
+            Err(format!("metadata.{field}: FieldValueInvalid: {why}"))
+        }
         Some(why) => Err(format!("metadata.{field}: Invalid value: {}: {why}", go_quote(name))),
         None => Ok(utf8_percent_encode(name, ESCAPED).to_string()),
     }

@@ -21,6 +21,7 @@ mod pending;
 mod read;
 mod references;
 mod reload;
+mod response;
 
 use std::fmt;
 use std::path::PathBuf;
@@ -97,7 +98,7 @@ pub enum ManifestFault {
     Rejected {
         /// The HTTP status code.
         code: u16,
-        /// The message of the Status.
+        /// The message of the Status, or the log's wording if that may quote too much.
         message: String,
     },
     /// Either the object was stored but did not take effect (such as a CRD with conflicting names),

@@ -115,6 +115,7 @@ async fn check_namespace(request: &Attributes<'_>, object: &Value) -> Result<(),
         reason: "NamespaceTerminating".to_owned(),
         message: format!("namespace {name} is being terminated"),
         field: "metadata.namespace".to_owned(),
+        ..Cause::default()
     });
     Err(status)
 }

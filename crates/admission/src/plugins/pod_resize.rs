@@ -38,8 +38,7 @@ pub(crate) fn fits_node(request: &Attributes<'_>, pod: &Value, _: &Value) -> Res
 
     let reject = |reason: &str, why: String| {
         let mut status = request.forbidden(pod, &why);
-        let cause =
-            Cause { reason: reason.to_owned(), message: String::new(), field: String::new() };
+        let cause = Cause { reason: reason.to_owned(), ..Cause::default() };
         status.details.get_or_insert_default().causes.push(cause);
         Err(status)
     };

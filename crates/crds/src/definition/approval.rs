@@ -4,7 +4,7 @@ use api::json::Fields;
 use api::quote::go_quote;
 use expressions::go_url::parse_request_uri;
 use serde_json::Value;
-use validation::field::{Error, ErrorList, Path};
+use validation::field::{Detail, Error, ErrorList, Path};
 
 const APPROVAL: &str = "api-approved.kubernetes.io";
 /// API groups that, with their subdomains, require the approval annotation.
@@ -60,9 +60,9 @@ pub(super) fn validate(errors: &mut ErrorList, definition: &Value) {
     let path = Path::new("metadata").child("annotations").key(APPROVAL);
     match state {
         ApprovalState::Approved | ApprovalState::Bypassed => {}
-        ApprovalState::Missing => errors.push(Error::required(&path, message)),
+        ApprovalState::Missing => errors.push(Error::required(&path, Detail::rule(message))),
         ApprovalState::Invalid => {
-            errors.push(Error::invalid(&path, annotation(definition), message));
+            errors.push(Error::invalid(&path, annotation(definition), Detail::rule(message)));
         }
     }
 }

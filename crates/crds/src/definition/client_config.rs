@@ -4,7 +4,7 @@ use api::json::Fields;
 use expressions::go_url::parse_url_in;
 use features::Release;
 use serde_json::Value;
-use validation::field::{Error, ErrorList, Path};
+use validation::field::{Detail, Error, ErrorList, Path};
 use validation::format::{self, Unit};
 
 /// Checks that a webhook has either a valid URL or a valid Service reference.
@@ -31,28 +31,38 @@ fn validate_url(errors: &mut ErrorList, text: &str, path: &Path, release: Releas
     let url = match parse_url_in(text, release) {
         Ok(url) => url,
         Err(error) => {
-            errors.push(Error::required(path, format!("url must be a valid URL: {error}{form}")));
+            let text = format!("url must be a valid URL: {error}{form}");
+            let detail = Detail::with_rule(text, format!("url must be a valid URL{form}"));
+            errors.push(Error::required(path, detail).private());
             return;
         }
     };
 
-    let mut fail =
-        |part: &str, detail: &str| errors.push(Error::invalid(path, part, detail.to_owned()));
     let scheme = url.scheme.to_ascii_lowercase();
     if scheme != "https" {
-        fail(&scheme, &format!("'https' is the only allowed URL scheme{form}"));
+        let detail = Detail::rule(format!("'https' is the only allowed URL scheme{form}"));
+        errors.push(Error::invalid(path, &scheme, detail));
     }
     if url.host.is_empty() {
-        fail("", &format!("host must be specified{form}"));
+        errors.push(Error::invalid(
+            path,
+            "",
+            Detail::rule(format!("host must be specified{form}")),
+        ));
     }
+
+    // An unescaped `#` or `?` in a password begins the fragment or the query.
+    let mut forbid = |part: &str, detail: &'static str| {
+        errors.push(Error::invalid(path, part, detail).private());
+    };
     if let Some(user) = url.escaped_user() {
-        fail(&user, "user information is not permitted in the URL");
+        forbid(&user, "user information is not permitted in the URL");
     }
     if !url.fragment.is_empty() {
-        fail(&url.unescaped_fragment(), "fragments are not permitted in the URL");
+        forbid(&url.unescaped_fragment(), "fragments are not permitted in the URL");
     }
     if !url.query.is_empty() {
-        fail(url.query, "query parameters are not permitted in the URL");
+        forbid(url.query, "query parameters are not permitted in the URL");
     }
 }
 

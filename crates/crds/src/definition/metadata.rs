@@ -16,9 +16,8 @@ pub(super) fn validate_name(definition: &Value, errors: &mut ErrorList) {
         if name.is_empty() {
             continue;
         }
-        let problems =
-            format::dns_subdomain(name.trim_end_matches('-'), Unit::Characters).into_iter();
-        errors.extend(problems.map(|problem| Error::invalid(&path, name, problem)));
+        let problems = format::dns_subdomain(name.trim_end_matches('-'), Unit::Characters);
+        errors.push_invalid(&path, name, problems);
         if name != expected {
             let detail = "must be spec.names.plural+\".\"+spec.group";
             errors.push(Error::invalid(&path, name, detail));

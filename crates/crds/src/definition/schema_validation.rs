@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 
 use api::json::Fields;
 use serde_json::Value;
-use validation::field::{Error, ErrorList, Path, Shown};
+use validation::field::{Detail, Error, ErrorList, Path, Shown};
 
 use super::{field_path, go_format, list_types};
 use crate::rules::{self, CheckedRule, StoredExpressions};
@@ -246,14 +246,18 @@ impl SchemaWalker<'_> {
             checked.cost.saturating_mul(scope.cardinality.unwrap_or(checked.cardinality_max));
         self.add_cost(errors, cost, "estimated rule cost", &rule_path);
         if let Some(problem) = &checked.problem {
-            errors.push(Error::invalid(&rule_path, bad_value(), problem.clone()));
+            errors.push(Error::invalid(&rule_path, bad_value(), Detail::rule(problem.clone())));
         }
 
         let message_path = path.child("messageExpression");
         match &checked.message {
             None => {}
             Some(Err(problem)) => {
-                errors.push(Error::invalid(&message_path, bad_value(), problem.clone()));
+                errors.push(Error::invalid(
+                    &message_path,
+                    bad_value(),
+                    Detail::rule(problem.clone()),
+                ));
             }
             Some(Ok(cost)) => {
                 self.add_cost(errors, *cost, "estimated messageExpression cost", &message_path);

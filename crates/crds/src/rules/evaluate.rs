@@ -7,7 +7,7 @@ use expressions::cel::Value;
 use expressions::cel::{EvalError, Type};
 use features::Change;
 use serde_json::Value as Json;
-use validation::field::{Error, ErrorList, Path, Shown};
+use validation::field::{Detail, Error, ErrorList, Path, Shown};
 
 use super::timing::{self, RuleWork};
 use super::{OLD_SELF, Rule, RuleNode, Rules};
@@ -220,7 +220,12 @@ impl Evaluation {
         rule: &'v Rule,
         this: Value<'v>,
         old: Option<Value<'v>>,
-    ) -> Result<String, String> {
+    ) -> Result<Detail, String> {
+        let constant = match rule.spec.message.trim() {
+            "" => format!("failed rule: {}", rule.spec.rule.trim()),
+            message => message.to_owned(),
+        };
+
         if let Some(program) = &rule.message {
             // As in kube-apiserver, `oldSelf` is never an optional here, even with
             // `optionalOldSelf`.
@@ -242,16 +247,13 @@ impl Evaluation {
                     ));
                 }
                 Ok(Value::Text(text)) if is_usable_message(text.trim()) => {
-                    return Ok(text.trim().to_owned());
+                    return Ok(Detail::with_rule(text.trim().to_owned(), constant));
                 }
                 _ => {}
             }
         }
 
-        Ok(match rule.spec.message.trim() {
-            "" => format!("failed rule: {}", rule.spec.rule.trim()),
-            message => message.to_owned(),
-        })
+        Ok(Detail::rule(constant))
     }
 }
 
@@ -308,7 +310,7 @@ fn reported_path(rule: &Rule, path: &Path) -> Path {
     }
 }
 
-fn rule_error(rule: &Rule, node: &Node, value: &Json, message: String, path: &Path) -> Error {
+fn rule_error(rule: &Rule, node: &Node, value: &Json, message: Detail, path: &Path) -> Error {
     let path = reported_path(rule, path);
     let value = match value {
         _ if !node.release.has(Change::CelErrorsShowValues) => {

@@ -1,12 +1,13 @@
 //! Decodes and validates `apiVersion`, `kind` and `metadata` of embedded resources.
 
 use api::decode::{Tree, decode};
+use api::loggable;
 use api::meta::ObjectMeta;
 use api::schema::Described;
 use expressions::format::label_problem;
 use features::{Change, Release};
 use serde_json::{Map, Value, json};
-use validation::field::{Error, ErrorList, Path, Shown};
+use validation::field::{Detail, Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 use validation::object_meta::{self, Metadata, NameRule};
 
@@ -116,7 +117,7 @@ fn read_type_meta(fields: &Map<String, Value>, path: &Path) -> Result<(), Error>
         .into_iter()
         .find_map(|name| Some((name, fields.get(name).filter(|value| !value.is_string())?)));
     invalid.map_or(Ok(()), |(name, value)| {
-        Err(Error::invalid(&path.child(name), bad_value(value), "must be a string"))
+        Err(Error::invalid(&path.child(name), bad_value(value), "must be a string").private())
     })
 }
 
@@ -125,7 +126,10 @@ fn read_metadata(fields: &mut Map<String, Value>, path: &Path) -> Result<(), Err
         return Ok(());
     };
     let decoded = decode(known, Tree::from(metadata.clone())).map_err(|mismatch| {
-        Error::invalid(&path.child(METADATA), bad_value(metadata), mismatch.to_string())
+        let rule = loggable::shown_mismatch(known, metadata)
+            .unwrap_or_else(|| loggable::expectation(&mismatch));
+        let detail = Detail::with_rule(mismatch.to_string(), rule);
+        Error::invalid(&path.child(METADATA), bad_value(metadata), detail).private()
     })?;
     *metadata = decoded.value;
     known.prune(metadata);

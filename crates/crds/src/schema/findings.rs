@@ -1,7 +1,7 @@
 //! Runs the stages of a custom resource's validation in kube-apiserver's order.
 
 use serde_json::Value;
-use validation::field::{Error, ErrorList, ErrorType, Path, Shown};
+use validation::field::{Detail, Error, ErrorList, ErrorType, Path, Shown};
 
 use super::{RULES_SKIPPED, Schema, embedded, lists, validate, validate_subschema};
 
@@ -60,7 +60,7 @@ fn finish(schema: &Schema, mut errors: ErrorList, object: &Value, old: Option<&V
             tolerated = found.tolerated;
         }
         Err(error) => {
-            let detail = format!("rule compile error: {error}");
+            let detail = Detail::rule(format!("rule compile error: {error}"));
             errors.push(Error::invalid(&Path::nil(), Shown::omitted(), detail));
         }
     }

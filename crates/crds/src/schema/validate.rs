@@ -7,7 +7,7 @@ use api::json::find;
 use api::quote::go_quote;
 use features::{Change, Release};
 use serde_json::{Map, Value};
-use validation::field::{Error, ErrorList, Path, Shown, clipped};
+use validation::field::{Detail, Error, ErrorList, Path, Shown, clipped};
 
 use super::correlate::{OldValue, is_unchanged};
 use super::lists::{bad_value, sorted};
@@ -78,8 +78,10 @@ impl<'a> ValuePath<'a> {
         Path::new(&self.text())
     }
 
+    /// `what` is the rule. The log shows it without the path, whose keys may be values.
     fn invalid(&self, value: Shown, what: &str) -> Error {
-        Error::invalid(&self.field(), value, format!("{} in body {what}", self.text()))
+        let text = format!("{} in body {what}", self.text());
+        Error::invalid(&self.field(), value, Detail::with_rule(text, what.to_owned()))
     }
 
     fn too_few(&self, size: usize, min: i64, unit: &str, release: Release) -> Error {
@@ -92,7 +94,8 @@ impl<'a> ValuePath<'a> {
     fn wrong_type(&self, expected: &str, found: &str) -> Error {
         let detail =
             format!("{} in body must be of type {expected}: {}", self.text(), go_quote(found));
-        Error::type_invalid(&self.field(), found, detail)
+        let rule = format!("must be of type {expected}");
+        Error::type_invalid(&self.field(), found, Detail::with_rule(detail, rule))
     }
 }
 
@@ -250,7 +253,8 @@ fn check_string(node: &Node, text: &str, at: &ValuePath<'_>) -> Option<Error> {
 
 fn check_format(node: &Node, text: &str, at: &ValuePath<'_>) -> Option<Error> {
     let format = node.format.as_ref().filter(|format| !format.holds(text))?;
-    Some(at.wrong_type(&format.name, text))
+    // The format may well be `byte` or `password`.
+    Some(at.wrong_type(&format.name, text).private())
 }
 
 fn count(length: usize) -> i64 {
@@ -310,6 +314,7 @@ fn check_properties(
         match &node.additional {
             Some(Additional::Allowed(false)) => {
                 let detail = format!("{}.{name} in body is a forbidden property", at.text());
+                let detail = Detail::with_rule(detail, "has a forbidden property");
                 outcome.extend(Some(Error::invalid(&at.field(), name, detail)));
             }
             Some(Additional::Schema(schema)) => {
@@ -346,7 +351,8 @@ fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> ValidationO
     };
     let fail = |outcome: &mut ValidationOutcome, what: String| {
         let subject = go_quote(&at.text());
-        outcome.extend(Some(Error::invalid(&"<nil>", "", format!("{subject} {what}"))));
+        let detail = Detail::with_rule(format!("{subject} {what}"), what);
+        outcome.extend(Some(Error::invalid(&"<nil>", "", detail)));
     };
 
     if !constraints.any_of.is_empty() {

@@ -235,7 +235,7 @@ pub(crate) const FORBIDDEN_WHOLE: &str = "forbiddenWhole";
 
 /// A Forbidden error for a field. It also suppresses the errors that validation tags would report
 /// inside that field.
-pub(crate) fn forbidden_whole(path: &Path, detail: &str) -> Error {
+pub(crate) fn forbidden_whole(path: &Path, detail: &'static str) -> Error {
     Error::forbidden(path, detail).with_origin(FORBIDDEN_WHOLE)
 }
 

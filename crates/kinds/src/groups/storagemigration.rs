@@ -2,7 +2,7 @@
 
 use api::json::Fields;
 use serde_json::Value;
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 use validation::format;
 use validation::format::Unit;
 
@@ -60,16 +60,19 @@ fn validate_migration_status(errors: &mut Errors, migration: &Value, old: &Value
         errors.push(Error::invalid(&path.child("resourceVersion"), version, checks::IMMUTABLE));
     }
 
-    let invalid = |detail: &str| {
+    let invalid = |detail: Detail| {
         Error::invalid(&path.child("conditions"), Shown::json(status.member("conditions")), detail)
     };
     if holds(migration, "Succeeded") && holds(migration, "Failed") {
-        errors.push(invalid("Both success and failed conditions cannot be true at the same time"));
+        errors.push(invalid(
+            "Both success and failed conditions cannot be true at the same time".into(),
+        ));
     }
     for (outcome, name) in [("Succeeded", "Success"), ("Failed", "Failed")] {
         if holds(old, outcome) && !holds(migration, outcome) {
-            errors
-                .push(invalid(&format!("{name} condition cannot be set to false once it is true")));
+            errors.push(invalid(
+                format!("{name} condition cannot be set to false once it is true").into(),
+            ));
         }
     }
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use api::json::Fields;
 use serde_json::Value;
-use validation::field::{Error, ErrorList, Path, Shown};
+use validation::field::{Detail, Error, ErrorList, Path, Shown};
 
 use super::{Network, NodePorts};
 use crate::groups::core::service::defaults::needs_health_check;
@@ -42,9 +42,9 @@ pub enum Refused {
 }
 
 impl Refused {
-    fn invalid(path: &Path, shown: impl Into<Shown>, detail: impl Into<String>) -> Self {
+    fn invalid(path: &Path, shown: impl Into<Shown>, detail: impl Into<Detail>) -> Self {
         let mut errors = ErrorList::default();
-        errors.push(Error::invalid(path, shown, detail.into()));
+        errors.push(Error::invalid(path, shown, detail));
         Self::Invalid(errors)
     }
 }
@@ -167,23 +167,27 @@ fn check_address(
 ) -> Result<(), Refused> {
     // In a dry run, kube-apiserver's error includes the valid range, and it does not check whether
     // the address is taken.
-    let message = if !free.networks.iter().any(|network| network.offers(address)) {
+    let (message, rule) = if !free.networks.iter().any(|network| network.offers(address)) {
         match free.networks.iter().find(|it| (it.family() == "IPv6") == address.is_ipv6()) {
-            Some(network) if is_dry_run => format!(
-                "the provided IP ({address}) is not in the valid range. The range of valid IPs is \
-                 {network}"
-            ),
-            _ => OUT_OF_RANGE.to_owned(),
+            Some(network) if is_dry_run => {
+                let text = format!(
+                    "the provided IP ({address}) is not in the valid range. The range of valid IPs \
+                     is {network}"
+                );
+                (text, OUT_OF_RANGE)
+            }
+            _ => (OUT_OF_RANGE.to_owned(), OUT_OF_RANGE),
         }
     } else if !is_dry_run && (free.address_is_taken)(address) {
-        TAKEN_ADDRESS.to_owned()
+        (TAKEN_ADDRESS.to_owned(), TAKEN_ADDRESS)
     } else {
         return Ok(());
     };
 
     let path = Path::new("spec").child("clusterIPs");
     let shown = Shown::json(spec.member("clusterIPs"));
-    Err(Refused::invalid(&path, shown, format!("failed to allocate IP {address}: {message}")))
+    let text = format!("failed to allocate IP {address}: {message}");
+    Err(Refused::invalid(&path, shown, Detail::with_rule(text, rule)))
 }
 
 struct NodePortAllocator<'a> {

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use api::json::Fields;
 use serde_json::{Value, json};
-use validation::field::{Error, ErrorList, Path, Shown};
+use validation::field::{Detail, Error, ErrorList, Path, Shown};
 
 use crate::groups::core::service::validation::{self as service, is_headless};
 
@@ -94,7 +94,7 @@ fn release_secondary(errors: &mut ErrorList, spec: &mut Value, old: &Value) {
     }
 }
 
-fn policy_error(spec: &Value, detail: impl Into<String>) -> Error {
+fn policy_error(spec: &Value, detail: impl Into<Detail>) -> Error {
     let shown = Shown::json(spec.member("ipFamilyPolicy"));
     Error::invalid(&Path::new("spec").child("ipFamilyPolicy"), shown, detail)
 }

@@ -26,4 +26,4 @@ pub(crate) use node::TraversalScope;
 pub use prune::remove;
 pub use spelling::with_sent_quantities;
 pub(crate) use validate::are_valid;
-pub use validate::{Duplicates, Invalid, validate};
+pub use validate::{Duplicates, Invalid, ListFault, validate};

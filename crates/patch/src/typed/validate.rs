@@ -33,6 +33,33 @@ pub struct Invalid(Vec<SchemaViolation>);
 struct SchemaViolation {
     path: Path,
     message: String,
+    /// For a list whose items cannot be told apart.
+    in_list: Option<ListFault>,
+}
+
+/// Why the items of a set or list map cannot be merged, in words that quote no value.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListFault {
+    /// The list's path with indexes in place of keys, such as `.spec.containers[0].env`.
+    path: String,
+    /// Which item is at fault, and why.
+    pub why: String,
+}
+
+impl ListFault {
+    /// The list's path, such as `spec.containers[0].env`.
+    #[must_use]
+    pub fn path(&self) -> &str {
+        self.path.strip_prefix('.').unwrap_or(&self.path)
+    }
+}
+
+impl Invalid {
+    /// The first list that has a repeated item, or an item without a key.
+    #[must_use]
+    pub fn first_list_fault(self) -> Option<ListFault> {
+        self.0.into_iter().find_map(|violation| violation.in_list)
+    }
 }
 
 impl fmt::Display for SchemaViolation {
@@ -95,11 +122,20 @@ struct Validator {
 
 impl Validator {
     /// Runs `check`, and prepends `element` to the paths of the problems that it finds.
-    fn below(&mut self, element: impl Fn() -> PathElement, check: impl FnOnce(&mut Self)) {
+    /// `step` is the same element without any value.
+    fn below(
+        &mut self,
+        element: impl Fn() -> PathElement,
+        step: fmt::Arguments<'_>,
+        check: impl FnOnce(&mut Self),
+    ) {
         let known = self.problems.len();
         check(self);
         for problem in &mut self.problems[known..] {
             problem.path.0.insert(0, element());
+            if let Some(fault) = &mut problem.in_list {
+                fault.path = format!("{step}{}", fault.path);
+            }
         }
     }
 
@@ -132,6 +168,7 @@ impl Validator {
             let declared = node.member(name);
             self.below(
                 || PathElement::field(name),
+                format_args!(".{name}"),
                 |this| match declared {
                     Some(declared) => this.value(declared, scope, member),
                     None => this.note("field not declared in schema".to_owned()),
@@ -153,14 +190,21 @@ impl Validator {
             };
             if !node.is_atomic() {
                 if let Err(error) = check_element(node, item) {
-                    self.note(format!("element {index}: {error}"));
+                    let message = format!("element {index}: {error}");
+                    self.note_in_list(message.clone(), message);
                     return;
                 }
                 if self.duplicates == Duplicates::Refused && !seen.insert(element()) {
-                    self.note(format!("duplicate entries for key {}", element()));
+                    let key = key_names(&element());
+                    self.note_in_list(
+                        format!("duplicate entries for key {}", element()),
+                        format!("duplicate entries: item {index} has the {key} of an earlier item"),
+                    );
                 }
             }
-            self.below(element, |this| this.value(node.item(), TraversalScope::Everything, item));
+            self.below(element, format_args!("[{index}]"), |this| {
+                this.value(node.item(), TraversalScope::Everything, item);
+            });
         }
     }
 
@@ -188,9 +232,27 @@ impl Validator {
     }
 
     fn note(&mut self, message: String) {
+        self.push(message, None);
+    }
+
+    fn note_in_list(&mut self, message: String, why: String) {
+        self.push(message, Some(ListFault { path: String::new(), why }));
+    }
+
+    fn push(&mut self, message: String, in_list: Option<ListFault>) {
         if self.problems.len() < PROBLEMS_MAX {
-            self.problems.push(SchemaViolation { path: Path::default(), message });
+            self.problems.push(SchemaViolation { path: Path::default(), message, in_list });
         }
+    }
+}
+
+/// What identifies an item, such as `containerPort and protocol`.
+fn key_names(item: &PathElement) -> String {
+    match item {
+        PathElement::Key(fields) => {
+            Vec::from_iter(fields.iter().map(|(name, _)| name.as_str())).join(" and ")
+        }
+        _ => "value".to_owned(),
     }
 }
 

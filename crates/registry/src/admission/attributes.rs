@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api::loggable::HIDDEN;
 use api::meta::GroupVersionKind;
 use api::status::Status;
 use auth::User;
@@ -160,12 +161,16 @@ impl<'a> Attributes<'a> {
     }
 
     /// Builds the 403 Forbidden that a built-in plugin returns to reject the request. `why` may be
-    /// logged.
+    /// logged, unless it quotes a value that a pod has in place of a name.
     #[must_use]
     pub fn forbidden(&self, object: &Value, why: &str) -> Status {
         let names =
             [self.name, metadata::text(object, "name"), metadata::text(object, "generateName")];
         let name = names.into_iter().find(|name| !name.is_empty()).unwrap_or("Unknown");
-        Status::denied_by_server(self.resource.group_resource(), name, why)
+        let status = Status::denied_by_server(self.resource.group_resource(), name, why);
+        match kinds::admission::quoted_value_in_reference(object, why) {
+            Some(field) => status.with_loggable_cause(format!("{field}: {HIDDEN} is not a name")),
+            None => status,
+        }
     }
 }

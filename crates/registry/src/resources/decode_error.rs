@@ -1,6 +1,9 @@
 //! Why a document is not an object of a resource.
 
 use api::decode::Mismatch;
+use api::loggable;
+use api::schema::TypeDef;
+use serde_json::Value;
 use validation::field::Error;
 
 /// The error of decoding an object. The messages match kube-apiserver's.
@@ -22,6 +25,22 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
+    /// The error about `object` in the words of the log, which quote no value.
+    #[must_use]
+    pub fn without_values(&self, type_def: &TypeDef, object: &Value) -> String {
+        let mismatch = || loggable::shown_mismatch(type_def, object);
+        match self {
+            Self::Mismatch(own) => mismatch().unwrap_or_else(|| loggable::expectation(own)),
+            Self::NotAnObject(_) => "an object is needed".to_owned(),
+            Self::Embedded(error) => {
+                format!("{}: {}", loggable::shown_path(&error.field, object), error.rule)
+            }
+            // The type does not describe this part, so only the message can name its field.
+            Self::Untyped(message) if !loggable::may_hold_password(message) => message.clone(),
+            Self::Untyped(_) => loggable::HIDDEN_MESSAGE.to_owned(),
+        }
+    }
+
     /// Whether decoding failed because of `mismatch`.
     #[must_use]
     pub fn is_caused_by(&self, mismatch: &Mismatch) -> bool {

@@ -5,11 +5,11 @@
 use std::borrow::Cow;
 
 use api::decode::Tree;
+use api::loggable::may_hold_password;
 use api::text::{self, EncodingError};
 use memchr::memmem;
 
 use super::objects;
-use super::redaction::without_url_users;
 use codec::yaml::{self, Outline};
 
 const INVALID_SEPARATOR: &str = "invalid Yaml document separator: only a comment may follow ---";
@@ -222,8 +222,11 @@ fn yaml_document(line: usize, source: &str) -> Document<'_> {
             let written_twice = repeated.into_iter().filter(|key| !key.is_merged);
             let repeated_keys = written_twice.map(|repeated| Remark {
                 line: line + repeated.line,
-                message: match repeated.has_value && !hides_keys {
-                    true => format!("key {} already set in map", without_url_users(&repeated.key)),
+                message: match repeated.has_value
+                    && !hides_keys
+                    && !may_hold_password(&repeated.key)
+                {
+                    true => format!("key {} already set in map", repeated.key),
                     false => "key already set in map".to_owned(),
                 },
             });

@@ -4,5 +4,4 @@
 pub mod documents;
 pub mod files;
 pub mod objects;
-pub mod redaction;
 pub mod unrendered;

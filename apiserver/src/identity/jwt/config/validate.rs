@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use expressions::authentication::{Expression, Subject};
 use expressions::own_limit::is_compile_limit;
 use https::restriction::is_certificate_restriction;
-use validation::field::{Error, ErrorList, Path, Shown};
+use validation::field::{Detail, Error, ErrorList, Path, Shown};
 use validation::format::{Unit, dns_subdomain};
 
 use super::compile::{CompileResult, ExpressionCache};
@@ -87,7 +87,7 @@ struct JwtConfigValidator<'a> {
 }
 
 impl JwtConfigValidator<'_> {
-    fn report_invalid(&mut self, path: &Path, value: &str, detail: impl Into<String>) {
+    fn report_invalid(&mut self, path: &Path, value: &str, detail: impl Into<Detail>) {
         self.errors.push(Error::invalid(path, value, detail));
     }
 
@@ -100,7 +100,7 @@ impl JwtConfigValidator<'_> {
         }
     }
 
-    fn report_required(&mut self, path: &Path, detail: &str) {
+    fn report_required(&mut self, path: &Path, detail: impl Into<Detail>) {
         self.errors.push(Error::required(path, detail));
     }
 
@@ -193,7 +193,7 @@ impl JwtConfigValidator<'_> {
         let count = issuer.audiences.len();
         if count == 0 {
             return self
-                .report_required(&audiences, &format!("at least one {audiences} is required"));
+                .report_required(&audiences, format!("at least one {audiences} is required"));
         }
 
         let mut seen = BTreeSet::new();

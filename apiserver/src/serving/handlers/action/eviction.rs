@@ -308,7 +308,7 @@ fn budgets_disabled_error() -> Status {
     let cause = Cause {
         reason: "UnexpectedServerResponse".to_owned(),
         message: "404 page not found".to_owned(),
-        field: String::new(),
+        ..Cause::default()
     };
     let message =
         "the server could not find the requested resource (get poddisruptionbudgets.policy)";
@@ -321,7 +321,7 @@ fn budgets_disabled_error() -> Status {
 }
 
 fn budget_cause(message: String) -> Cause {
-    Cause { reason: "DisruptionBudget".to_owned(), message, field: String::new() }
+    Cause { reason: "DisruptionBudget".to_owned(), message, ..Cause::default() }
 }
 
 fn backlog_error(budget: &str, why: &str, release: Release) -> Status {

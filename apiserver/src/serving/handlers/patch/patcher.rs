@@ -224,6 +224,7 @@ fn decoding_error(document: &str, why: &str) -> Status {
         reason: "FieldValueInvalid".to_owned(),
         message: body.clone(),
         field: "patch".to_owned(),
+        ..Cause::default()
     };
     let nameless = GroupResource { group: "", resource: "" };
     Status::invalid(nameless, "", &format!("patch: {body}"), vec![cause])

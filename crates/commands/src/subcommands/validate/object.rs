@@ -1,7 +1,11 @@
 //! One object, validated as the server would validate a request that creates it.
 
-use api::decode::{Decoded, Tree};
+use std::cell::LazyCell;
+
+use api::decode::{Decoded, Mismatch, Tree};
 use api::json::Fields;
+use api::loggable;
+use api::status::Cause;
 use codec::body::{BODY_BYTES_MAX, too_large};
 use features::Features;
 use serde_json::{Value, json};
@@ -10,7 +14,7 @@ use validation::flowcontrol::{Context, Gates};
 use validation::format::{Unit, dns_label};
 use validation::lifecycle::Silent;
 
-use super::report::Problem;
+use super::report::{LogWording, Problem};
 use super::{releases, values};
 use registry::objects::metadata;
 use registry::resources::Resource;
@@ -30,15 +34,19 @@ pub(in crate::subcommands) fn validate(
     features: &Features,
 ) -> (Option<Value>, Vec<Problem>) {
     let malformed = values::malformed(resource.type_def(), &mut tree);
+    let written = tree.clone();
+    let written = LazyCell::new(|| written.into_value());
     let Decoded { value: mut object, problems } = match resource.decode(tree) {
         Ok(decoded) => decoded,
         Err(why) if malformed.iter().any(|(_, mismatch)| why.is_caused_by(mismatch)) => {
-            let problems = malformed
-                .into_iter()
-                .map(|(field, mismatch)| Problem { field, ..Problem::whole(mismatch.to_string()) });
+            let problems =
+                malformed.into_iter().map(|(field, why)| of_mismatch(field, &why, &written));
             return (None, problems.collect());
         }
-        Err(why) => return (None, vec![Problem::whole(why.to_string())]),
+        Err(why) => {
+            let loggable = why.without_values(resource.type_def(), &written);
+            return (None, vec![Problem::printed_as(why.to_string(), loggable)]);
+        }
     };
 
     let body_bytes = codec::json::to_vec(&object).len();
@@ -52,11 +60,7 @@ pub(in crate::subcommands) fn validate(
     let mut errors =
         resource.strategy.validate_create(&object, Context { gates, observer: &Silent });
     check_namespace(&object, &mut errors);
-    let invalid = errors.causes().into_iter().map(|cause| Problem {
-        reason: cause.reason,
-        field: cause.field,
-        ..Problem::whole(cause.message)
-    });
+    let invalid = errors.causes().into_iter().map(|cause| of_cause(cause, &object));
     let size = if body_bytes > BODY_BYTES_MAX {
         Err(too_large())
     } else {
@@ -66,9 +70,28 @@ pub(in crate::subcommands) fn validate(
         .err()
         .map(|status| Problem { reason: TOO_LARGE.to_owned(), ..Problem::whole(status.message) });
 
-    let problems = problems.into_iter().map(|problem| with_successor(resource, problem));
-    let problems = problems.map(Problem::whole).chain(dropped).chain(invalid).chain(oversized);
-    (Some(object), problems.collect())
+    let strict = problems.into_iter().map(|problem| {
+        let shown = loggable::shown_problem(&problem, &written);
+        Problem::printed_as(with_successor(resource, problem), with_successor(resource, shown))
+    });
+    let problems = strict.chain(dropped).chain(invalid).chain(oversized).collect();
+    (Some(object), problems)
+}
+
+fn of_mismatch(field: String, mismatch: &Mismatch, object: &Value) -> Problem {
+    let loggable = LogWording {
+        field: loggable::shown_path(&field, object),
+        message: loggable::expectation(mismatch),
+    };
+    Problem { field, loggable: Some(loggable), ..Problem::whole(mismatch.to_string()) }
+}
+
+fn of_cause(Cause { reason, message, field, rule, is_private }: Cause, object: &Value) -> Problem {
+    let loggable = is_private.then(|| LogWording {
+        field: loggable::shown_path(&field, object),
+        message: loggable::reason_and_rule(&reason, &rule),
+    });
+    Problem { reason, field, loggable, ..Problem::whole(message) }
 }
 
 /// No namespace can have an invalid name, so a server always rejects the object with a 404.

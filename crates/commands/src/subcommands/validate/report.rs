@@ -1,5 +1,6 @@
 //! The validation report.
 
+use api::loggable::{HIDDEN, HIDDEN_MESSAGE, may_hold_password};
 use api::quote::go_quote;
 use kinds::secret_data::SecretDataFault;
 use serde::{Serialize, Serializer};
@@ -80,6 +81,16 @@ pub(in crate::subcommands) struct Problem {
     /// The path that decides `line`, if `field` must not show all of it.
     #[serde(skip)]
     pub(super) hidden_path: Option<String>,
+    /// What is printed in place of `field` and `message`, if those may quote too much.
+    #[serde(skip)]
+    pub(super) loggable: Option<LogWording>,
+}
+
+/// A problem in the words of the server's log, which quote no value.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct LogWording {
+    pub(super) field: String,
+    pub(super) message: String,
 }
 
 impl From<SecretDataFault> for Problem {
@@ -104,6 +115,23 @@ impl Problem {
         Self { message: message.into(), ..Self::default() }
     }
 
+    /// A problem that only its message locates. The message is printed as `loggable`.
+    pub(super) fn printed_as(message: String, loggable: String) -> Self {
+        let loggable = Some(LogWording { field: String::new(), message: loggable });
+        Self { loggable, ..Self::whole(message) }
+    }
+
+    /// Chooses the wording to print. This comes last, because the server's wording tells problems
+    /// apart, and finds their lines.
+    pub(super) fn choose_wording(&mut self) {
+        if let Some(LogWording { field, message }) = self.loggable.take() {
+            self.field = field;
+            self.message = message;
+        } else if may_hold_password(&self.message) {
+            HIDDEN_MESSAGE.clone_into(&mut self.message);
+        }
+    }
+
     pub(in crate::subcommands) fn described(&self) -> String {
         match self.field.as_str() {
             "" => format!("{}{}", self.message, self.suffix),
@@ -120,6 +148,14 @@ impl Entry {
     /// An entry for an error about a whole file.
     pub(super) fn of_file(file: &str, message: impl Into<String>) -> Self {
         Self { file: file.to_owned(), errors: vec![Problem::whole(message)], ..Self::default() }
+    }
+
+    /// Hides a name that may hold a password. Some kinds allow an `@` in their names.
+    pub(super) fn hide_password_in_name(&mut self) {
+        let is_invalid = self.errors.iter().any(|error| error.field == "metadata.name");
+        if self.name.contains("://") || (is_invalid && may_hold_password(&self.name)) {
+            HIDDEN.clone_into(&mut self.name);
+        }
     }
 
     /// Whether the object was passed over although no flag asks for that.

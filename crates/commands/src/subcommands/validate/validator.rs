@@ -11,7 +11,6 @@ use serde_json::Value;
 use system::manifests::documents::Text;
 use system::manifests::files::STDIN;
 use system::manifests::objects::{self, Object};
-use system::manifests::redaction::Redaction;
 
 use super::input_file::{FilePass, InputFile, mentions_crd};
 use super::layout::{FileRole, Layout};
@@ -191,17 +190,13 @@ impl Validator {
                 continue;
             }
             let items = object.items.clone();
-            let redaction = Redaction::of(&object.tree);
             let mut entry = self.object(object, start.clone(), pass);
-            if entry.name.contains("://") {
-                entry.name = redaction.apply(&entry.name);
-            }
+            entry.hide_password_in_name();
             for problem in entry.errors.iter_mut().chain(&mut entry.warnings) {
                 let within =
                     outline.as_ref().map_or(0, |outline| lines::of(problem, outline, &items));
                 problem.line = Some(line + within);
-                problem.field = redaction.apply(&problem.field);
-                problem.message = redaction.apply(&problem.message);
+                problem.choose_wording();
             }
             entries.push(entry);
         }

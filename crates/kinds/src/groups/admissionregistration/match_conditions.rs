@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use serde_json::Value;
-use validation::field::{Error, Path};
+use validation::field::{Detail, Error, Path};
 use validation::format;
 
 use crate::common::Errors;
@@ -35,7 +35,7 @@ pub(super) fn check_conditions(
         if text.is_empty() {
             errors.push(Error::required(&at, ""));
         } else if let Some(problem) = problems.get(&index) {
-            errors.push(Error::invalid(&at, text, (*problem).to_owned()));
+            errors.push(Error::invalid(&at, text, Detail::rule((*problem).to_owned())));
         }
 
         if !checks::required(errors, condition, &path, "name") {
@@ -58,7 +58,7 @@ fn check_release(errors: &mut Errors, parent: &Value, path: &Path) {
             ("expression" | "messageExpression" | "valueExpression", Value::String(text)) => {
                 let error = expressions::cel::check_features(text.trim(), errors.features).err();
                 errors.extend(error.map(|error| {
-                    Error::invalid(&path.child(name), text.trim(), error.to_string())
+                    Error::invalid(&path.child(name), text.trim(), Detail::rule(error.to_string()))
                 }));
             }
             ("applyConfiguration" | "jsonPatch", _) => {

@@ -7,7 +7,7 @@ use expressions::admission::{Mutations, Part, Policy, is_identifier};
 use expressions::format::label_problem;
 use features::Change;
 use serde_json::Value;
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 use validation::format;
 
 use super::match_conditions::check_conditions;
@@ -41,7 +41,7 @@ impl<'p> CompileErrors<'p> {
         let first = self.0.partition_point(|(_, at, _)| *at < index);
         let mut at_index = self.0[first..].iter().take_while(|(_, at, _)| *at == index);
         if let Some((_, _, problem)) = at_index.find(|(other, ..)| *other == part) {
-            errors.push(Error::invalid(path, text, (*problem).to_owned()));
+            errors.push(Error::invalid(path, text, Detail::rule((*problem).to_owned())));
         }
     }
 }

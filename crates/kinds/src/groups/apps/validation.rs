@@ -298,7 +298,7 @@ fn replicated_template(
     errors: &mut Errors,
     spec: &Value,
     path: &Path,
-    bad_selector_detail: &str,
+    bad_selector_detail: &'static str,
     kind: &str,
 ) {
     let selected = spec.member("selector");

@@ -3,7 +3,7 @@
 use api::json::Fields;
 use api::time::Timestamp;
 use serde_json::Value;
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 
 use super::job::defaults::default_failure_policy;
 use super::job::validation::validate_spec;
@@ -93,7 +93,8 @@ fn validate_cron_job(errors: &mut Errors, object: &Value) {
 }
 
 fn validate_schedule(errors: &mut Errors, schedule: &str, path: &Path) {
-    if let Err(detail) = schedule::check(schedule) {
+    if let Err(text) = schedule::check(schedule) {
+        let detail = Detail::with_rule(text, "must be five cron fields, or a macro such as @daily");
         errors.push(Error::invalid(path, schedule, detail));
     }
     if schedule.contains("TZ") {

@@ -26,7 +26,8 @@ fn name(errors: &mut Errors, bundle: &Value) {
     let name = bundle.member("metadata").text("name");
     let signer = bundle.member("spec").text("signerName");
     let path = Path::new("metadata").child("name");
-    errors.push_invalid(&path, name, name_faults(name, signer));
+    let faults = name_faults(name, signer).into_iter();
+    errors.extend(faults.map(|fault| Error::invalid(&path, name, fault)));
 }
 
 /// Upstream: `ValidateClusterTrustBundleUpdate`.

@@ -7,7 +7,7 @@ use api::quote::go_quote;
 use api::time::Timestamp;
 use features::Change;
 use serde_json::{Value, json};
-use validation::field::{Error, Path, Shown};
+use validation::field::{Error, ErrorType, Path, Shown};
 use validation::format;
 
 use super::pod::validation::{pod_spec, resources};
@@ -195,9 +195,8 @@ fn validate_taints(errors: &mut Errors, taints: &[Value], path: &Path) {
             let detail = "taints must be unique by key and effect pair";
             let shown = json!({"Key": key, "Value": value, "Effect": taint.text("effect"),
                 "TimeAdded": taint.member("timeAdded")});
-            let mut error = Error::duplicate(&path, Shown::json(&shown));
-            detail.clone_into(&mut error.detail);
-            errors.push(error);
+            let error = Error::invalid(&path, Shown::json(&shown), detail);
+            errors.push(Error { error_type: ErrorType::Duplicate, ..error });
         }
     }
 }

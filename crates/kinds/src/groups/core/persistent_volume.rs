@@ -7,7 +7,7 @@ use api::quantity::Quantity;
 use api::time::Timestamp;
 use features::Gate;
 use serde_json::{Value, json};
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 
 use super::pod::defaults::volume;
 use super::pod::validation::volume_source::Holder;
@@ -246,8 +246,8 @@ fn validate_volume_update(errors: &mut Errors, object: &Value, old: &Value) {
     if now != was {
         let difference =
             go_types::difference(errors.release(), "PersistentVolumeSource", &was, &now);
-        let detail =
-            format!("spec.persistentvolumesource is immutable after creation\n{difference}");
+        let rule = "spec.persistentvolumesource is immutable after creation";
+        let detail = Detail::with_rule(format!("{rule}\n{difference}"), rule);
         errors.push(Error::forbidden(&Path::new("spec").child("persistentvolumesource"), detail));
     }
 

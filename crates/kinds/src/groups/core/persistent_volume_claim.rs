@@ -7,7 +7,7 @@ use api::quantity::Quantity;
 use api::time::Timestamp;
 use features::Gate;
 use serde_json::{Value, json};
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 
 use super::persistent_volume::{
     CAPACITY, MODES, UNSET, VOLUME_MODE, VOLUME_MODES, access_modes, of_annotation, phase,
@@ -195,9 +195,10 @@ fn validate_claim_update(errors: &mut Errors, claim: &Value, old: &Value) {
     if !checks::is_same(&spec, before) {
         let difference =
             go_types::difference(errors.release(), "PersistentVolumeClaimSpec", before, &spec);
-        let detail = "spec is immutable after creation except resources.requests and \
-            volumeAttributesClassName for bound claims\n";
-        errors.push(Error::forbidden(&path, detail.to_owned() + &difference));
+        let rule = "spec is immutable after creation except resources.requests and \
+            volumeAttributesClassName for bound claims";
+        let detail = Detail::with_rule(format!("{rule}\n{difference}"), rule);
+        errors.push(Error::forbidden(&path, detail));
     }
 
     // To recover from a failed expansion, the request may shrink to a value above the capacity.

@@ -34,7 +34,7 @@ pub(super) fn pool(errors: &mut Errors, parent: &Value, path: &Path, field: &str
 /// Validates an attribute or capacity name: a C identifier with an optional `domain/` prefix.
 pub(super) fn qualified(errors: &mut Errors, name: &str, path: &Path) {
     let has_tags = errors.features.has(Change::DeviceValidationTags);
-    let empty = |detail: &str| {
+    let empty = |detail: &'static str| {
         if has_tags { Error::invalid(path, "", detail) } else { Error::required(path, detail) }
     };
 

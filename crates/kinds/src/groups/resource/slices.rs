@@ -156,7 +156,12 @@ fn validate_device_node_selection(errors: &mut Errors, device: &Value, spec: &Va
 }
 
 /// Validates the node selection fields and returns the quoted names of those that are set.
-fn node_selection(errors: &mut Errors, parent: &Value, path: &Path, if_empty: &str) -> Vec<String> {
+fn node_selection(
+    errors: &mut Errors,
+    parent: &Value,
+    path: &Path,
+    if_empty: &'static str,
+) -> Vec<String> {
     let mut set_fields = Vec::new();
     for field in NODE_SELECTION_FIELDS.into_iter().filter(|field| parent.has(field)) {
         let path = path.child(field);
@@ -201,7 +206,7 @@ fn require_exactly_one(
     if_many: &str,
 ) {
     match set_fields.len() {
-        0 => errors.push(Error::required(path, detail)),
+        0 => errors.push(Error::required(path, detail.to_owned())),
         1 => {}
         _ => errors.push(Error::invalid(
             path,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use api::json::Fields;
 use serde_json::Value;
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 
 use super::indexes;
 use crate::common::Errors;
@@ -154,7 +154,7 @@ impl<'a> JobStatus<'a> {
         for condition in ["Failed", "Complete", "FailureTarget"] {
             if before.is(condition) && !self.is(condition) {
                 let detail = format!("cannot disable the terminal {condition}=True condition");
-                errors.push(self.error("conditions", &detail));
+                errors.push(self.error("conditions", detail));
             }
         }
         if before.is("SuccessCriteriaMet") && !self.is("SuccessCriteriaMet") {
@@ -201,7 +201,7 @@ impl<'a> JobStatus<'a> {
         }
     }
 
-    fn error(self, field: &str, detail: &str) -> Error {
+    fn error(self, field: &str, detail: impl Into<Detail>) -> Error {
         let path = Path::new("status").child(field);
         match (field, self.value.member(field)) {
             ("conditions", _) => Error::invalid(&path, Shown::omitted(), detail),

@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use serde_json::{Value, json};
-use validation::field::{Error, Path};
+use validation::field::{Detail, Error, Path};
 
 use crate::common::Errors;
 use crate::common::annotations::MIRROR;
@@ -77,7 +77,8 @@ pub(super) fn validate_pod_update(errors: &mut Errors, pod: &Value, old: &Value)
     let unchanged = reset_mutable_fields(spec, old);
     if !checks::is_same(&unchanged, old) {
         let difference = go_types::difference(errors.release(), "PodSpec", old, &unchanged);
-        errors.push(Error::forbidden(&path, format!("{MUTABLE_FIELDS_MESSAGE}\n{difference}")));
+        let text = format!("{MUTABLE_FIELDS_MESSAGE}\n{difference}");
+        errors.push(Error::forbidden(&path, Detail::with_rule(text, MUTABLE_FIELDS_MESSAGE)));
     }
 }
 
@@ -103,7 +104,8 @@ pub(super) fn ephemeral_containers_update(errors: &mut Errors, pod: &Value, old:
             }
             Some(_) => continue,
         };
-        let detail = format!("existing ephemeral containers {name:?} may not be {why}");
+        let text = format!("existing ephemeral containers {name:?} may not be {why}");
+        let detail = Detail::with_rule(text, "existing containers may not be changed or removed");
         errors.push(Error::forbidden(&path, detail));
     }
 }

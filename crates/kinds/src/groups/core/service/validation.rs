@@ -239,7 +239,7 @@ fn validate_addresses(errors: &mut Errors, spec: &Value, path: &Path) {
     let addresses = spec.items("clusterIPs");
     let first = spec.text("clusterIP");
     let list = path.child("clusterIPs");
-    let of_list = |detail: &str| Error::invalid(&list, Shown::json(&addresses), detail);
+    let of_list = |detail: &'static str| Error::invalid(&list, Shown::json(&addresses), detail);
 
     match (first, addresses.first()) {
         ("", None) => {}

@@ -138,7 +138,7 @@ fn manifests_are_applied_as_in_the_cluster() {
     folder.write("a.yaml", format!("{service}\n---\n{privileged}"), 0o600);
     assert_accepted(&folder, &body, "--load=@a.yaml");
     for (manifest, message) in [
-        (service.replace("10.7.", "10.96."), "failed to allocate IP 10.96.0.50"),
+        (service.replace("10.7.", "10.96."), "does not match the current range"),
         (service.replace("kube-system", "none"), "namespaces \"none\" not found"),
         (service.replace("Service", "Servise"), "no matches for kind \"Servise\""),
     ] {

@@ -85,7 +85,7 @@ fn forbid_context_fields(
     parent: &Value,
     path: &Path,
     fields: &[&str],
-    detail: &str,
+    detail: &'static str,
 ) {
     let context = parent.member("securityContext");
     let is_set =

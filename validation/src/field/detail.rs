@@ -1,0 +1,49 @@
+//! The explanation in a validation error, and what a log may show of it.
+
+use std::borrow::Cow;
+
+/// The explanation of an error. A constant cannot quote a value, so the log shows it as the broken
+/// rule. A `String` can, and is left out of the log unless [`Detail::rule`] marks it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Detail {
+    pub(super) text: String,
+    pub(super) rule: Cow<'static, str>,
+}
+
+impl Detail {
+    /// A text that is made of the rule alone, such as its limit, and of nothing in the object.
+    #[must_use]
+    pub fn rule(text: String) -> Self {
+        Self { rule: text.clone().into(), text }
+    }
+
+    /// A `text` that may quote the object, with the `rule` that the log shows in its place.
+    #[must_use]
+    pub fn with_rule(text: String, rule: impl Into<Cow<'static, str>>) -> Self {
+        Self { text, rule: rule.into() }
+    }
+}
+
+impl From<&'static str> for Detail {
+    fn from(text: &'static str) -> Self {
+        Self::with_rule(text.to_owned(), text)
+    }
+}
+
+impl From<String> for Detail {
+    fn from(text: String) -> Self {
+        Self::with_rule(text, "")
+    }
+}
+
+impl From<&String> for Detail {
+    fn from(text: &String) -> Self {
+        text.clone().into()
+    }
+}
+
+impl From<Cow<'_, str>> for Detail {
+    fn from(text: Cow<'_, str>) -> Self {
+        text.into_owned().into()
+    }
+}
