@@ -5,7 +5,7 @@ use api::schema::tag::Literal::{self, Int, Text};
 use api::schema::tag::Tag;
 use serde_json::{Value, json};
 
-use crate::field::{Error, ErrorList, PathRef, Shown};
+use crate::field::{Detail, Error, ErrorList, PathRef, Shown};
 use crate::format::{Unit, dns_label};
 use crate::value_checks;
 use crate::view::StringList;
@@ -128,7 +128,8 @@ impl ApfTag {
             (Self::EachLabel, _) => check_labels(errors, list, path),
             (Self::EachUrlPath, _) => check_url_paths(errors, list, path),
             (Self::WildcardAlone(noun), _) if list.len() > 1 && list.contains("*") => {
-                let detail = format!("if '*' is present, must not specify other {noun}");
+                let detail =
+                    Detail::rule(format!("if '*' is present, must not specify other {noun}"));
                 errors.push(Error::invalid(path, Shown::json(value), detail));
             }
             _ => {}

@@ -8,7 +8,7 @@ use std::fmt;
 
 use serde_json::Value;
 
-use crate::field::{Error, ErrorList, PathRef, Shown};
+use crate::field::{Detail, Error, ErrorList, PathRef, Shown};
 use crate::format::{self, Unit};
 use crate::view::StringList;
 use api::quote::{go_quote, is_printable};
@@ -196,10 +196,13 @@ fn validate_owners(errors: &mut ErrorList, owners: &[Value], path: &PathRef<'_>)
             Some(first) => errors.push(Error::invalid(
                 path,
                 Shown::json(&owners),
-                format!(
-                    "Only one reference can have Controller set to true. Found \"true\" in \
+                Detail::with_rule(
+                    format!(
+                        "Only one reference can have Controller set to true. Found \"true\" in \
                      references for {}/{} and {}/{}",
-                    first.kind, first.name, owner.kind, owner.name
+                        first.kind, first.name, owner.kind, owner.name
+                    ),
+                    "only one reference can have Controller set to true",
                 ),
             )),
         }

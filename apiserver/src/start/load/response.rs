@@ -40,7 +40,7 @@ impl LoadResponse {
         }
 
         let code = head.status.as_u16();
-        let is_about_fields = matches!(code, 400 | 500);
+        let is_about_fields = matches!(code, 400 | 422 | 500);
         let message = secret_fault(manifest)
             .or_else(|| is_about_fields.then(|| decoding_fault(catalog, manifest)).flatten())
             .unwrap_or_else(|| match &findings.refusal {

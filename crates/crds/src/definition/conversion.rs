@@ -4,7 +4,7 @@ use api::json::Fields;
 use expressions::format::label_problem;
 use features::Release;
 use serde_json::Value;
-use validation::field::{Error, ErrorList, Path, Shown};
+use validation::field::{Detail, Error, ErrorList, Path, Shown};
 
 use super::client_config::validate_client_config;
 
@@ -64,7 +64,8 @@ fn validate_versions(errors: &mut ErrorList, versions: &[String], path: &Path) {
         }
     }
     if !versions.iter().any(|version| REVIEW_VERSIONS.contains(&version.as_str())) {
-        let detail = format!("must include at least one of {}", REVIEW_VERSIONS.join(", "));
+        let detail =
+            Detail::rule(format!("must include at least one of {}", REVIEW_VERSIONS.join(", ")));
         errors.push(Error::invalid(path, Shown::json(&versions), detail));
     }
 }

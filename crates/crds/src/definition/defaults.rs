@@ -3,7 +3,7 @@
 use api::json::equal;
 use expressions::cel::unless_shortage;
 use serde_json::{Value, json};
-use validation::field::{Error, ErrorList, Path, Shown};
+use validation::field::{Detail, Error, ErrorList, Path, Shown};
 
 use crate::rules::Rules;
 use crate::schema::{META, Node, embedded, prune_node, validate_subschema};
@@ -134,7 +134,10 @@ fn check_in_meta(
     let invalid = embedded::validate(surrounding.schema(), &object, &Path::nil(), true);
     match invalid.aggregate() {
         Some(invalid) => {
-            let detail = format!("must result in valid metadata: {invalid}");
+            let detail = Detail::with_rule(
+                format!("must result in valid metadata: {invalid}"),
+                "must result in valid metadata",
+            );
             errors.push(Error::invalid(path, Shown::json(default), detail));
         }
         None => errors.extend(validate_value(node, default, path)),

@@ -6,7 +6,7 @@ use api::json::Fields;
 use api::quote::is_printable;
 use features::Release;
 use serde_json::Value;
-use validation::field::{Error, ErrorList, Path, Shown};
+use validation::field::{Detail, Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
 use super::nested::all_schemas;
@@ -420,11 +420,11 @@ fn validate_root(errors: &mut ErrorList, schema: &Value, path: &Path) {
     let mut set = go_format::set_keywords(schema);
     if set.any(|name| !ALLOWED_AT_ROOT.iter().any(|(allowed, _)| *allowed == name)) {
         let allowed: Vec<&str> = ALLOWED_AT_ROOT.iter().map(|(_, go_name)| *go_name).collect();
-        let detail = format!(
+        let detail = Detail::rule(format!(
             "only [{}] fields are allowed at the root of the schema if the status subresource is \
              enabled",
             allowed.join(" ")
-        );
+        ));
         let bad_value = Shown::json(&go_format::schema(schema));
         errors.push(Error::invalid(&path.child("openAPIV3Schema"), bad_value, detail));
     }
@@ -460,7 +460,10 @@ fn validate_status(errors: &mut ErrorList, definition: &Value) {
         }
         let name = version.text("name");
         if !unmatched.remove(name) && version.flag("storage") {
-            let detail = format!("must have the storage version {name}");
+            let detail = Detail::with_rule(
+                format!("must have the storage version {name}"),
+                "must have the storage version",
+            );
             errors.push(Error::invalid(&path, Shown::json(&stored), detail));
         }
     }

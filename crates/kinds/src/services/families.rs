@@ -88,7 +88,7 @@ fn release_secondary(errors: &mut ErrorList, spec: &mut Value, old: &Value) {
             let first = spec.items(field)[..1].to_vec();
             spec.set(field, first);
         } else if !is_single && (1..before).contains(&now) {
-            let detail = format!("must be 'SingleStack' to release the {what}");
+            let detail = Detail::rule(format!("must be 'SingleStack' to release the {what}"));
             errors.push(policy_error(spec, detail));
         }
     }
@@ -122,7 +122,7 @@ fn infer_families(errors: &mut ErrorList, spec: &mut Value, families: &[&str]) {
             spec.push_item("ipFamilies", family.into());
         } else if !errors.is_truncated() {
             let path = Path::new("spec").child("clusterIPs").index(index);
-            let detail = format!("{family} is not configured on this cluster");
+            let detail = Detail::rule(format!("{family} is not configured on this cluster"));
             errors.push(Error::invalid(&path, Shown::json(&addresses), detail));
         }
     }

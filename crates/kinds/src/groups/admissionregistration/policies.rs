@@ -303,7 +303,8 @@ fn check_annotations(
                 "ValueExpression": each.text("valueExpression") })
         });
         let shown: Vec<Value> = shown.collect();
-        let detail = format!("must not have more than {ANNOTATIONS_MAX} auditAnnotations");
+        let detail =
+            Detail::rule(format!("must not have more than {ANNOTATIONS_MAX} auditAnnotations"));
         errors.push(Error::invalid(path, Shown::json(&shown), detail));
     }
 

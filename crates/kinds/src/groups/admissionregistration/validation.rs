@@ -6,7 +6,7 @@ use api::json::Fields;
 use crds::definition::validate_client_config;
 use expressions::admission::Conditions;
 use serde_json::Value;
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 use validation::format;
 use validation::format::Unit;
 
@@ -134,7 +134,7 @@ fn validate_wildcard_is_alone(
 ) {
     let items = rule.items(list);
     if items.len() > 1 && items.iter().any(|item| item == "*") {
-        let detail = format!("if '*' is present, must not specify other {what}");
+        let detail = Detail::rule(format!("if '*' is present, must not specify other {what}"));
         errors.push(Error::invalid(&path.child(list), Shown::json(&items), detail));
     }
 }

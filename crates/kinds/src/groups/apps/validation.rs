@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use api::json::Fields;
 use features::{Change, Gate};
 use serde_json::{Value, json};
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 
 use crate::common::Errors;
 use crate::common::{checks, selector};
@@ -288,7 +288,7 @@ fn required_selector(errors: &mut Errors, spec: &Value, path: &Path, kind: &str)
     }
     selector::validate(errors, selected, &path);
     if selector::is_empty(selected) {
-        let detail = format!("empty selector is invalid for {kind}");
+        let detail = Detail::rule(format!("empty selector is invalid for {kind}"));
         errors.push(Error::invalid(&path, Shown::plain("{}".to_owned()), detail));
     }
 }

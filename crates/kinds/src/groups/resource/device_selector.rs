@@ -8,7 +8,7 @@ use expressions::cel::{
     CompileError, DynValues, FieldType, MapType, ObjectType, Program, Type, Variable,
 };
 use serde_json::Value;
-use validation::field::{Error, Path};
+use validation::field::{Detail, Error, Path};
 
 use super::device_names;
 use crate::common::Errors;
@@ -76,7 +76,8 @@ pub(super) fn compile(
     if text.len() > EXPRESSION_BYTES_MAX {
         return Err(Box::new(Error::too_long(path, EXPRESSION_BYTES_MAX)));
     }
-    let invalid = |error: CompileError| Box::new(Error::invalid(path, text, error.to_string()));
+    let invalid =
+        |error: CompileError| Box::new(Error::invalid(path, text, Detail::rule(error.to_string())));
     // Check against the Kubernetes release only if the expression contains `includes`. The other
     // CEL functions became available to device selectors earlier than to other expressions.
     if text.contains("includes") {

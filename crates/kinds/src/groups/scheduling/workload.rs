@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use api::json::Fields;
 use serde_json::Value;
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 
 use crate::common::{Errors, checks};
 use crate::kind::Kind;
@@ -33,7 +33,7 @@ fn validate_workload(errors: &mut Errors, workload: &Value) {
     for (index, composite) in spec.items(COMPOSITES).iter().enumerate() {
         if hierarchy_depth(composite) > LEVELS_MAX {
             let path = Path::new("spec").child(COMPOSITES).index(index);
-            let detail = format!("maximum template hierarchy depth is {LEVELS_MAX}");
+            let detail = Detail::rule(format!("maximum template hierarchy depth is {LEVELS_MAX}"));
             errors.push(Error::invalid(&path, Shown::json(composite.member(COMPOSITES)), detail));
         }
     }

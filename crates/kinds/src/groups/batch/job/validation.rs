@@ -3,7 +3,7 @@
 use api::json::Fields;
 use features::Gate;
 use serde_json::Value;
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 
 use super::defaults::{CONTROLLER_UID, JOB_NAME, OLD_LABELS};
 use super::{indexes, policies};
@@ -55,7 +55,10 @@ fn validate_generated_selector(errors: &mut Errors, job: &Value) {
     let expected = [(old_uid, uid), (old_name, name), (CONTROLLER_UID, uid), (JOB_NAME, name)];
     for (label, value) in expected {
         let path = path.key(label);
-        let detail = format!("must be '{value}'");
+        let detail = Detail::with_rule(
+            format!("must be '{value}'"),
+            "must keep the value that the server generates",
+        );
         if !labels.has(label) {
             errors.push(Error::required(&path, detail));
         } else if labels.text(label) != value {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use api::json::Fields;
 use serde_json::{Value, json};
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 
 use crate::common::Errors;
 use crate::common::checks;
@@ -287,8 +287,9 @@ fn validate_addresses(errors: &mut Errors, spec: &Value, path: &Path) {
         addresses.iter().zip(families).zip(wanted).enumerate()
     {
         if family != Some(wanted) && matches!(wanted, "IPv4" | "IPv6") {
-            let detail =
-                format!("expected an {wanted} value as indicated by `ipFamilies[{index}]`");
+            let detail = Detail::rule(format!(
+                "expected an {wanted} value as indicated by `ipFamilies[{index}]`"
+            ));
             let shown = address.as_text();
             errors.push(Error::invalid(&list.index(index), shown, detail));
         }

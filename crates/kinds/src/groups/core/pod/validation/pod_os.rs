@@ -2,7 +2,7 @@
 
 use api::json::Fields;
 use serde_json::Value;
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 
 use super::container;
 use crate::common::Errors;
@@ -168,11 +168,9 @@ pub(super) fn validate_windows_options(errors: &mut Errors, context: &Value, pat
 
     if let Some(name) = options.member("runAsUserName").as_str() {
         let path = path.child("runAsUserName");
-        errors.extend(
-            user_name_errors(name)
-                .into_iter()
-                .map(|detail| Error::invalid(&path, name, format!("runAsUserName{detail}"))),
-        );
+        errors.extend(user_name_errors(name).into_iter().map(|detail| {
+            Error::invalid(&path, name, Detail::rule(format!("runAsUserName{detail}")))
+        }));
     }
 }
 

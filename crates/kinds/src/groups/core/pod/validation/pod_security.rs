@@ -3,7 +3,7 @@
 use api::json::Fields;
 use features::{Change, Gate};
 use serde_json::{Value, json};
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 
 use super::{container, pod_os, volume};
 use crate::common::Errors;
@@ -61,7 +61,8 @@ pub(super) fn validate_container(
         (is_admin, "`capabilities.Add` CAP_SYS_ADMIN"),
     ] {
         if escalates {
-            let detail = format!("cannot set `allowPrivilegeEscalation` to false and {how}");
+            let detail =
+                Detail::rule(format!("cannot set `allowPrivilegeEscalation` to false and {how}"));
             let shown = checks::shown_as(errors.release(), "SecurityContext", context);
             errors.push(Error::invalid(&path, shown, detail));
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use api::json::Fields;
 use features::{Change, Gate};
 use serde_json::{Value, json};
-use validation::field::{Error, Path, Shown};
+use validation::field::{Detail, Error, Path, Shown};
 use validation::format;
 use validation::format::Unit;
 
@@ -179,7 +179,8 @@ fn validate_dns(errors: &mut Errors, spec: &Value, path: &Path) {
 
     let servers = config.items("nameservers");
     if servers.len() > NAME_SERVERS_MAX {
-        let detail = format!("must not have more than {NAME_SERVERS_MAX} nameservers");
+        let detail =
+            Detail::rule(format!("must not have more than {NAME_SERVERS_MAX} nameservers"));
         let shown = Shown::json(&servers);
         errors.push(Error::invalid(&path.child("nameservers"), shown, detail));
     }
@@ -189,7 +190,7 @@ fn validate_dns(errors: &mut Errors, spec: &Value, path: &Path) {
 
     let searches = config.items("searches");
     if searches.len() > SEARCHES_MAX {
-        let detail = format!("must not have more than {SEARCHES_MAX} search paths");
+        let detail = Detail::rule(format!("must not have more than {SEARCHES_MAX} search paths"));
         let shown = Shown::json(&searches);
         errors.push(Error::invalid(&path.child("searches"), shown, detail));
     }
@@ -197,9 +198,9 @@ fn validate_dns(errors: &mut Errors, spec: &Value, path: &Path) {
     let characters: usize =
         checks::strings(config, "searches").map(|(_, name)| name.len() + 1).sum();
     if characters > SEARCH_CHARACTERS_MAX + 1 {
-        let detail = format!(
+        let detail = Detail::rule(format!(
             "must not have more than {SEARCH_CHARACTERS_MAX} characters (including spaces) in the search list"
-        );
+        ));
         errors.push(Error::invalid(&path.child("searches"), Shown::json(&searches), detail));
     }
 
