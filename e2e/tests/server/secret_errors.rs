@@ -19,6 +19,7 @@ const NAMED: &str = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\n";
 /// `--load` creates this one, and applies the others.
 const GENERATED: &str = "apiVersion: v1\nkind: Secret\nmetadata: {generateName: a}\n";
 const MAP: &str = "apiVersion: v1\nkind: ConfigMap\n";
+const LEASE: &str = "apiVersion: coordination.k8s.io/v1\nkind: Lease\nmetadata: {name: a}\n";
 const POD: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec:\n  containers:\n  - ";
 const WEBHOOK: &str = "apiVersion: admissionregistration.k8s.io/v1\n\
     kind: ValidatingWebhookConfiguration\nmetadata: {name: a}\nwebhooks:\n- name: a.example.com\n  ";
@@ -58,7 +59,7 @@ fn an_error_names_its_cause_but_no_value() {
         (POD, "{name: c, env: [{name: A, value: a,xV}]}", "env[0].<hidden>"),
         (POD, "{name: c, image: i, workingDir: a,xV}", "containers[0].<hidden>"),
         (POD, "{name: c, resources: {limits: {cpu: xV}}}", "expected a quantity"),
-        (MAP, "metadata: {name: a, creationTimestamp: xV}", "expected a time"),
+        (LEASE, "spec: {renewTime: xV}", "expected a time"),
         (POD, "{name: c, env: [{name: A, value: amqp://u:xV,éV@b}]}", ".<hidden>"),
         (POD, "{name: c, env: [{name: A, value: amqp://u:V,aV,b\"V.V@b}]}", ".<hidden>"),
         (POD, "{name: c, image: amqp://u:xV,V@b, ports: [{name: amqp://u:xV,V@b}]}", "<hidden>"),
