@@ -82,8 +82,7 @@ impl<'a> RoutingPlan<'a> {
 
     pub(super) fn simulated_request(&self, request: &LoggedRequest) -> SimulatedRequest {
         let LoggedRequest { class, service, seats: logged_seats, .. } = *request;
-        let watchers =
-            if self.classes[class as usize].shape.is_write() { request.watch } else { 0 };
+        let watchers = request.watch_role.notified_watches();
         SimulatedRequest { class, service, watchers, logged_seats }
     }
 

@@ -12,6 +12,7 @@ use indexmap::{IndexMap, IndexSet};
 
 use super::server_log::ServerLog;
 use super::servers::{self, LogSource};
+use super::watch_role::{Unaligned, WatchRole};
 use super::{
     LoggedRequest, Outcome, Reading, RequestClass, RequestShape, SECOND, ServiceTimeSource, Trace,
     watchers,
@@ -260,10 +261,12 @@ impl Sink for Builder {
 
         let elapsed = record.stage_time.map(|end| end.saturating_sub(record.received).max(0));
         let small = |number: i64| u32::try_from(number).unwrap_or(u32::MAX);
-        let (duration, watch) = match (record.stage, elapsed) {
-            _ if is_rejected || !shape.is_watch() => (elapsed.map(small), 0),
-            (Stage::ResponseStarted, _) | (_, None) => (elapsed.map(small), u32::MAX),
-            (_, Some(elapsed)) => (None, small(elapsed / 1000)),
+        let (duration, watch_role) = match (record.stage, elapsed) {
+            _ if is_rejected || !shape.is_watch() => (elapsed.map(small), WatchRole::Unrelated),
+            (Stage::ResponseStarted, _) | (_, None) => (elapsed.map(small), WatchRole::OpenWatch),
+            (_, Some(elapsed)) => {
+                (None, WatchRole::EndedWatch { open_millis: Unaligned(small(elapsed / 1000)) })
+            }
         };
 
         let waited = duration.zip(record.queue_wait).filter(|_| !is_rejected);
@@ -280,7 +283,7 @@ impl Sink for Builder {
                 ServiceTimeSource::Unknown
             },
             name,
-            watch,
+            watch_role,
             client: stable_hash(&(record.user, record.source)) as u16,
             schema: 0,
             seats: 0,
@@ -336,7 +339,7 @@ fn merge_events_per_request(requests: &mut Vec<LoggedRequest>) {
         let is_same = (later.arrival, later.id, later.class) == (kept.arrival, kept.id, kept.class);
         if is_same {
             kept.duration = kept.duration.max(later.duration);
-            kept.watch = kept.watch.min(later.watch);
+            kept.watch_role = kept.watch_role.min(later.watch_role);
         }
         is_same
     });

@@ -5,6 +5,7 @@ mod class;
 mod server_log;
 mod servers;
 mod streaming_lists;
+mod watch_role;
 mod watchers;
 
 use std::ops::Range;
@@ -15,6 +16,7 @@ pub(crate) use builder::SPAN_DAYS_MAX;
 pub use builder::{Builder, REQUESTS_MAX, TraceError};
 pub(crate) use class::{RequestClass, RequestShape};
 
+use self::watch_role::WatchRole;
 use crate::text::count_with_noun;
 
 /// One second. Times and durations are whole microseconds, as in audit events.
@@ -69,10 +71,7 @@ pub(crate) struct LoggedRequest {
     pub(crate) basis: ServiceTimeSource,
     /// A hash of the requested object's name; 0 if the request names no object.
     pub(crate) name: u32,
-    /// This field has two meanings. For a watch, it is how long the watch was open, in
-    /// milliseconds, or `u32::MAX` if the log does not show its end. For a write, it is the number
-    /// of watches that the write notifies.
-    pub(crate) watch: u32,
+    pub(crate) watch_role: WatchRole,
     /// A hash of the request's user and source address.
     pub(crate) client: u16,
     /// A 1-based index into `Trace::logged_schemas`; 0 if the request's FlowSchema was not logged.
@@ -82,9 +81,11 @@ pub(crate) struct LoggedRequest {
     pub(crate) outcome: Outcome,
 }
 
+const _: () = assert!(size_of::<LoggedRequest>() <= 48, "a trace can have millions of requests");
+
 impl LoggedRequest {
     pub(crate) fn watch_end(&self) -> u64 {
-        self.arrival + u64::from(self.watch) * 1000
+        self.arrival + u64::from(self.watch_role.open_millis()) * 1000
     }
 }
 

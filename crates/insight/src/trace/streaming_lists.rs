@@ -10,6 +10,7 @@ use std::ops::Range;
 
 use apf::config::EXEMPT;
 
+use super::watch_role::WatchRole;
 use super::{LoggedRequest, Outcome, RequestShape, SECOND, ServiceTimeSource, Trace};
 use crate::metrics::ExecutionTime;
 use crate::simulate::Doubt;
@@ -175,11 +176,11 @@ impl LoggedRequest {
     /// An upper bound for how long this watch held its seats: its lifetime minus its wait in the
     /// queue.
     fn longest_seat_time(&self) -> u32 {
-        self.watch.saturating_mul(1000).saturating_sub(self.watch_queue_wait())
+        self.watch_role.open_millis().saturating_mul(1000).saturating_sub(self.watch_queue_wait())
     }
 
     pub(super) fn set_seat_time_of_watch(&mut self, micros: u32, basis: ServiceTimeSource) {
-        let log_has_durations = self.duration.is_some() || self.watch < u32::MAX;
+        let log_has_durations = self.duration.is_some() || self.watch_role != WatchRole::OpenWatch;
         if log_has_durations {
             self.duration = Some(self.watch_queue_wait().saturating_add(micros));
         }

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use apf::watch_tracker::WatchTracker;
 
+use super::watch_role::{Unaligned, WatchRole};
 use super::{LoggedRequest, Outcome, RequestClass, RequestShape};
 use crate::Metrics;
 
-/// Counts the watches that each write notifies, and stores the count in [`LoggedRequest::watch`].
+/// Counts the watches that each write notifies, and stores the count in its [`WatchRole`].
 /// `requests` must be sorted by arrival.
 pub(super) fn count_watchers_per_write(
     requests: &mut [LoggedRequest],
@@ -34,7 +35,8 @@ pub(super) fn count_watchers_per_write(
         if shape.is_write() {
             let watchers = tracker.interested_watches(&target)
                 + watches_missing_from_log(shape, &logged, metrics);
-            request.watch = u32::try_from(watchers).unwrap_or(u32::MAX);
+            let notified_watches = Unaligned(u32::try_from(watchers).unwrap_or(u32::MAX));
+            request.watch_role = WatchRole::Write { notified_watches };
         } else if request.outcome == Outcome::Served {
             let node = shape.selects_single_node.then_some("node");
             open.insert((request.watch_end(), number), tracker.register(&target, node));
