@@ -13,16 +13,23 @@ use crate::lint::clause::resource_request;
 use crate::lint::identity::{name_unused_by_rules, sample_member};
 use crate::request::{digest, parse_request};
 
-/// A FlowSchema that lists these verbs is as wide as one with `*`.
-const VERBS: [&str; 7] = ["get", "list", "watch", "create", "update", "patch", "delete"];
+/// A FlowSchema is wide if it matches all these reads, or all these writes, for all resources.
+const READS: &[&str] = &["get", "list", "watch"];
+const WRITES: &[&str] = &["create", "update", "patch", "delete"];
 
 impl Report {
-    /// Fails each move in which a FlowSchema for all verbs and resources takes one of the two groups
-    /// to a level with under half the nominal seats of the level that it leaves.
+    /// Fails each move in which a wide FlowSchema takes one of the two groups to a level with under
+    /// half the nominal seats of the level that it leaves.
     pub(crate) fn fail_crowding_moves(&mut self, old: &Configuration, new: &Configuration) {
+        for verbs in [READS, WRITES] {
+            self.fail_crowding_moves_of(verbs, old, new);
+        }
+    }
+
+    fn fail_crowding_moves_of(&mut self, verbs: &[&str], old: &Configuration, new: &Configuration) {
         // Only wildcards match these requests, and only a whole group matches their users.
         let unnamed = &name_unused_by_rules([&old.objects, &new.objects]);
-        let requests = Vec::from_iter(VERBS.into_iter().filter_map(|verb| {
+        let requests = Vec::from_iter(verbs.iter().filter_map(|verb| {
             let (method, uri) = resource_request(verb, unnamed, unnamed, unnamed);
             parse_request(method, &uri).ok().map(|(info, _)| info)
         }));

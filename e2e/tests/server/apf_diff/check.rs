@@ -115,7 +115,7 @@ fn an_edit_may_not_take_a_tenth_of_a_default_levels_seats() {
 }
 
 #[test]
-fn a_flow_schema_for_everything_may_not_move_everyone_to_a_much_smaller_level() {
+fn a_flow_schema_for_all_reads_or_all_writes_may_not_move_everyone_to_a_much_smaller_level() {
     let old = &schema("a", "alice", "workload-low");
     let for_group = |group: &str, level: &str| {
         schema("b", &format!("'{group}'"), level).replace("User, user:", "Group, group:")
@@ -128,15 +128,21 @@ fn a_flow_schema_for_everything_may_not_move_everyone_to_a_much_smaller_level() 
     let accounts = &late("system:serviceaccounts");
     let loss = "error: group system:serviceaccounts moves from level workload-low to level small, \
                 which has under half the nominal seats (245 -> 3)";
-    let verbs = "verbs: [get, list, watch, create, update, patch, delete]";
-    for harmful in [accounts, &late("*"), &accounts.replacen(r#"verbs: ["*"]"#, verbs, 1)] {
-        assert_outcome(adding(harmful), 1, loss);
+    let with_verbs = |verbs| accounts.replacen(r#"verbs: ["*"]"#, &format!("verbs: [{verbs}]"), 1);
+    for harmful in [
+        accounts.clone(),
+        late("*"),
+        with_verbs("get, list, watch"),
+        with_verbs("create, update, patch, delete"),
+    ] {
+        assert_outcome(adding(&harmful), 1, loss);
     }
     assert_outcome(adding(&late("system:authenticated")), 1, "group system:authenticated moves");
 
     for harmless in [
         late("system:serviceaccounts:shop"),
-        accounts.replacen(r#"verbs: ["*"]"#, "verbs: [list, watch]", 1),
+        with_verbs("list, watch"),
+        with_verbs("list, watch, delete, deletecollection"),
         accounts.replace(r#"resources: ["*"]"#, "resources: [events]"),
         accounts.replace(r#"namespaces: ["*"]"#, "namespaces: [shop]"),
         late("system:authenticated").replace("{name: small}", "{name: workload-low}"),
