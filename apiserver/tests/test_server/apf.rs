@@ -225,6 +225,9 @@ fn unreadable_input_exits_with_2_and_names_its_cause() {
         ("top --context a --seats 9", "", "need --audit"),
         ("top --context a --sort-by 429s", "", "--sort-by 429s needs --audit"),
         ("suggest --jail a --protect b", "", "name one user"),
+        ("suggest --protect a --only lists", "", "cannot be used with '--only"),
+        ("suggest --protect-group a --only writes", "", "cannot be used with '--only"),
+        ("suggest --jail a --only reads", "", "use lists or writes"),
         ("", "", "name a command: explain, lint, diff, check, simulate, top, suggest"),
         ("", "", " or view"),
     ] {

@@ -39,6 +39,7 @@ pub mod suggest;
 mod text;
 pub mod top;
 pub mod trace;
+mod verb_set;
 mod what_if;
 mod work_counters;
 
@@ -48,4 +49,5 @@ pub use metrics::{Metrics, MetricsError};
 pub use objects::{Entry, Objects, Origin};
 pub use request::{Request, RequestError};
 pub use subject::Subject;
+pub use verb_set::{UnknownVerbSet, VerbSet};
 pub use what_if::{ObjectNames, Removal, RemovalError};

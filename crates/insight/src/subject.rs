@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use apf::classify::SubjectMatcher;
 use api::json::Fields as _;
 use auth::User;
 use auth::authorize::rbac::bootstrap;
@@ -70,6 +71,14 @@ impl Subject {
         match self {
             Self::User(name) => user.name == *name,
             Self::Group(name) => user.is_in(name),
+        }
+    }
+
+    /// The subject of a FlowSchema that names exactly this user or group.
+    pub(crate) fn matcher(&self) -> SubjectMatcher {
+        match self.clone() {
+            Self::User(name) => SubjectMatcher::User(name),
+            Self::Group(name) => SubjectMatcher::Group(name),
         }
     }
 

@@ -10,9 +10,8 @@ use super::slowdown::{ExecutingRequests, ServiceTimeEstimate};
 use super::summary::ComparedRuns;
 use super::tally::RunResults;
 use super::{
-    Doubt, Error, Outcomes, Report, Simulation, caveats, engine, run_base_and_new, selector,
+    Doubt, Error, Intent, Outcomes, Report, Simulation, caveats, engine, run_base_and_new, selector,
 };
-use crate::Subject;
 use crate::trace::{REQUESTS_MAX, Trace, WHOLE_LOG};
 
 /// Limits the size of a run, because workers with very short pauses could send an enormous number
@@ -90,15 +89,15 @@ impl<'t> LogReplayer<'t> {
     }
 
     /// Simulates with the longest service times that are consistent with the log. Returns the
-    /// outcomes of `subject`, then of all other users.
+    /// outcomes of the requests that `intent` covers, then of all others.
     pub(crate) fn worst_case_outcomes(
         &self,
         plan: &RoutingPlan<'_>,
-        subject: &Subject,
+        intent: Intent<'_>,
     ) -> [Outcomes; 2] {
         let run = self.run(plan, ServiceTimeEstimate::Long);
         let (own, others): (Vec<_>, Vec<_>) =
-            (0..plan.classes.len()).partition(|class| subject.includes(&plan.classes[*class].user));
+            (0..plan.classes.len()).partition(|class| intent.covers(&plan.classes[*class]));
         [run.outcomes(&own), run.outcomes(&others)]
     }
 

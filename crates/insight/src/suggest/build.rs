@@ -5,19 +5,24 @@ use features::Release;
 use super::{Error, Goal, Suggestion, place, size};
 use crate::flow_rules::is_known_user_name;
 use crate::lint::{self, Policy};
-use crate::simulate::{Forecast, Intent, LogReplayer, RoutingPlan, Simulation};
+use crate::simulate::{Forecast, LogReplayer, RoutingPlan, Simulation};
 use crate::text::count_with_noun;
 use crate::trace::Trace;
-use crate::{Configuration, Subject};
+use crate::{Configuration, Subject, VerbSet};
 
 /// The simulation starts from an idle server, so it does not see that the user's old level still
 /// has the seats that the new level would borrow.
 const BORROWED_SEATS_STAY: &str = "The user's old level keeps the seats that it has borrowed for \
     some minutes. Until then the new level may be unable to borrow, and the user can still get 429s.";
 
-/// The parts of a level's size that the user chose.
+const WATCHES_WAIT_TOO: &str = "New watches wait in the jail too, because a client may stream its \
+    lists. Open watches continue.";
+
+/// The parts of a suggestion that the user chose.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct GivenSize {
+pub struct Choices {
+    /// Narrows a jail to these requests. It is not meant for [`Goal::Protect`].
+    pub only: Option<VerbSet>,
     /// `nominalConcurrencyShares`
     pub shares: Option<u32>,
     /// `queueLengthLimit`
@@ -34,7 +39,7 @@ pub struct GivenSize {
 pub fn suggest(
     goal: Goal,
     subject: &Subject,
-    given: GivenSize,
+    given: Choices,
     simulation: &Simulation<'_>,
     trace: Option<&Trace>,
 ) -> Result<Suggestion, Error> {
@@ -51,8 +56,12 @@ pub fn suggest(
     if goal == Goal::Protect {
         notes.push(BORROWED_SEATS_STAY.to_owned());
     }
+    if given.only == Some(VerbSet::Lists) {
+        notes.push(WATCHES_WAIT_TOO.to_owned());
+    }
 
-    let mut draft = place::choose_name_and_precedences(goal, subject, before, trace, &mut notes)?;
+    let mut draft =
+        place::choose_name_and_precedences(goal, subject, given.only, before, trace, &mut notes)?;
     draft.queue_length = given.queue_length;
 
     let replay = trace.map(|trace| {
@@ -80,12 +89,8 @@ pub fn suggest(
     notes.extend(new_lint_findings(simulation.metrics.features.release(), before, &new)?);
 
     let simulation = Simulation { new: Some(&new), ..*simulation };
-    let intent = match goal {
-        Goal::Jail => Intent::Jail(subject),
-        Goal::Protect => Intent::Protect(subject),
-    };
-    let forecast =
-        replay.map(|(base, replayer)| Forecast::of_replay(&simulation, &base, replayer, intent));
+    let forecast = replay
+        .map(|(base, replayer)| Forecast::of_replay(&simulation, &base, replayer, draft.intent()));
     let warning = (goal == Goal::Jail && subject.is_part_of_kubernetes()).then(|| {
         format!(
             "the cluster depends on {subject}. A jail can stall its controllers, nodes, DNS or \
@@ -95,6 +100,7 @@ pub fn suggest(
     Ok(Suggestion {
         goal,
         subject: subject.clone(),
+        only: given.only,
         objects: draft.manifests(shares),
         seats: draft.seats(&new),
         warning,

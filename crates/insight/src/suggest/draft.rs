@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 
 use super::{Error, Goal};
 use crate::configuration::{LEADER_ELECTION, LEASE_VERBS};
-use crate::{Configuration, Objects, Subject};
+use crate::simulate::Intent;
+use crate::{Configuration, Objects, Subject, VerbSet};
 
 /// The queue length for a throttled user, which is Kubernetes' default. The level has one queue: a
 /// single user is a single flow, so more queues would only act like a longer queue.
@@ -24,6 +25,7 @@ const GROUP_QUEUE_LENGTH: u32 = 50;
 pub(super) struct SuggestionDraft<'a> {
     pub(super) goal: Goal,
     pub(super) subject: &'a Subject,
+    pub(super) only: Option<VerbSet>,
     /// The configuration that the objects are added to.
     pub(super) before: &'a Configuration,
     /// The name of both the level and its FlowSchema.
@@ -61,15 +63,24 @@ pub(super) fn lease_schema_name(name: &str) -> String {
 }
 
 impl SuggestionDraft<'_> {
+    pub(super) fn intent(&self) -> Intent<'_> {
+        match self.goal {
+            Goal::Jail => Intent::Jail(self.subject, self.only),
+            Goal::Protect => Intent::Protect(self.subject),
+        }
+    }
+
     pub(super) fn manifests(&self, shares: u32) -> Vec<Value> {
         let all = ["*"];
-        let everything = json!({
-            "resourceRules": [{
-                "verbs": all, "apiGroups": all, "resources": all,
-                "namespaces": all, "clusterScope": true,
-            }],
-            "nonResourceRules": [{ "verbs": all, "nonResourceURLs": all }],
-        });
+        let verbs = self.only.map_or(["*"].as_slice(), VerbSet::verbs);
+        let mut main_rule = json!({ "resourceRules": [{
+            "verbs": verbs, "apiGroups": all, "resources": all,
+            "namespaces": all, "clusterScope": true,
+        }] });
+        if self.only.is_none() {
+            main_rule["nonResourceRules"] = json!([{ "verbs": all, "nonResourceURLs": all }]);
+        }
+
         let lease_level = self.lease_level();
         let leases = self.lease_precedence.map(|precedence| {
             let rule = json!({ "resourceRules": [{
@@ -79,7 +90,7 @@ impl SuggestionDraft<'_> {
             let level = lease_level.as_deref().unwrap_or(LEADER_ELECTION);
             self.schema_manifest(&lease_schema_name(&self.name), level, precedence, rule)
         });
-        let schema = self.schema_manifest(&self.name, &self.name, self.precedence, everything);
+        let schema = self.schema_manifest(&self.name, &self.name, self.precedence, main_rule);
         let level = self.level_manifest(&self.name, shares, self.queue_length);
         let lease_level = lease_level.map(|name| self.level_manifest(&name, LEASE_SHARES, None));
         // The FlowSchema for Leases comes before the general one, so that no Lease renewal goes to

@@ -14,9 +14,9 @@ use serde_json::Value;
 use self::draft::SuggestionDraft;
 use crate::simulate::{self, Forecast};
 use crate::text::{count_with_noun, write_line, write_paragraph};
-use crate::{Subject, lint};
+use crate::{Subject, VerbSet, lint};
 
-pub use self::build::{GivenSize, suggest};
+pub use self::build::{Choices, suggest};
 
 /// The first word in the names of a jail's objects.
 pub(crate) const JAIL_PREFIX: &str = "jail";
@@ -40,6 +40,9 @@ pub struct Suggestion {
     /// Whom the objects are for; `user` or `group` in JSON.
     #[serde(flatten)]
     pub subject: Subject,
+    /// The requests to which a jail is narrowed; `None` if the objects take all requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub only: Option<VerbSet>,
     /// The manifests: the level, any level for Leases, and then the FlowSchemas.
     pub objects: Vec<Value>,
     /// The level's nominal seats on each server.
@@ -104,9 +107,12 @@ impl fmt::Display for Suggestion {
 
         let subject = &self.subject;
         let seats = count_with_noun(self.seats, "seat");
-        let title = match self.goal {
-            Goal::Jail => format!("Limits {subject} to {seats} on each server."),
-            Goal::Protect => format!("Keeps {seats} on each server for {subject}."),
+        let title = match (self.goal, self.only) {
+            (Goal::Jail, None) => format!("Limits {subject} to {seats} on each server."),
+            (Goal::Jail, Some(only)) => {
+                format!("Limits the {only} of {subject} to {seats} on each server.")
+            }
+            (Goal::Protect, _) => format!("Keeps {seats} on each server for {subject}."),
         };
         let Some(forecast) = &self.forecast else {
             return [&title].into_iter().chain(&self.notes).try_for_each(|it| write_line(out, it));

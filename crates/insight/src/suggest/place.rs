@@ -17,7 +17,7 @@ use crate::configuration::{LEADER_ELECTION, LEASE_VERBS, NODE_HIGH, level_name};
 use crate::lint::identity;
 use crate::request::user_with_implied_groups;
 use crate::trace::{RequestClass, Trace};
-use crate::{Configuration, Subject};
+use crate::{Configuration, Subject, VerbSet};
 
 /// The default `matchingPrecedence`. Suggested values are lower, so that they also win over
 /// FlowSchemas that are added later with the default.
@@ -36,6 +36,7 @@ const LEASE_RATE_MAX: u64 = 10;
 pub(super) fn choose_name_and_precedences<'a>(
     goal: Goal,
     subject: &'a Subject,
+    only: Option<VerbSet>,
     before: &'a Configuration,
     trace: Option<&Trace>,
     notes: &mut Vec<String>,
@@ -90,7 +91,16 @@ pub(super) fn choose_name_and_precedences<'a>(
     let first_for_leases = first_to_precede(true);
     let lease_limit =
         first_for_leases.map_or(precedence, |it| it.spec.matching_precedence.min(precedence));
-    let lease_precedence = if goal == Goal::Protect && subject.is_group() {
+    let lease_precedence = if only == Some(VerbSet::Lists) {
+        let leases = lease_schema_name(&name);
+        if before.objects.schemas.contains_key(&leases) {
+            notes.push(format!(
+                "This replaces the earlier jail. Delete its FlowSchema and level {leases}, which \
+                 would still limit the Lease requests."
+            ));
+        }
+        None
+    } else if goal == Goal::Protect && subject.is_group() {
         notes.push(format!(
             "Leases are not kept apart: a whole group could crowd {LEADER_ELECTION}."
         ));
@@ -112,6 +122,7 @@ pub(super) fn choose_name_and_precedences<'a>(
     Ok(SuggestionDraft {
         goal,
         subject,
+        only,
         before,
         name,
         precedence,
@@ -201,10 +212,7 @@ fn choose_object_name(goal: Goal, subject: &Subject, before: &Configuration) -> 
     let short: String = short.to_ascii_lowercase().chars().take(NAME_CHARACTERS).collect();
     let words = short.split(|it: char| !it.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
     let stem = [prefix].into_iter().chain(words).collect::<Vec<_>>().join("-");
-    let own = match subject.clone() {
-        Subject::User(name) => SubjectMatcher::User(name),
-        Subject::Group(name) => SubjectMatcher::Group(name),
-    };
+    let own = subject.matcher();
     let of_others = before.objects.schemas.values().map(|entry| &*entry.object);
     let of_others = of_others.filter(|schema| subjects(schema).any(|matcher| matcher != own));
     let taken: BTreeSet<&str> =

@@ -1,8 +1,8 @@
 //! How many shares the suggested level gets.
 //!
 //! Each candidate is simulated with the longest service times that fit the log. Candidates are
-//! ranked by the 429s and the p99 wait of those who should benefit: the protected user, or everyone
-//! but the throttled user. The remaining users' 429s break ties.
+//! ranked by the 429s and the p99 wait of those who should benefit: the protected user, or all
+//! requests outside the jail. The remaining 429s break ties.
 
 use super::{Error, Goal, SuggestionDraft};
 use crate::Configuration;
@@ -59,7 +59,7 @@ pub(super) fn best_shares_by_simulation(
     let mut tried = Vec::new();
     for (shares, applied) in candidate_shares(draft)? {
         let plan = base.under(&applied);
-        let [own, others] = replayer.worst_case_outcomes(&plan, draft.subject);
+        let [own, others] = replayer.worst_case_outcomes(&plan, draft.intent());
         tried.push((shares, if draft.goal == Goal::Jail { [others, own] } else { [own, others] }));
     }
     let mut keep_best = |measure: fn(&[Outcomes; 2]) -> f64, slack: f64| {

@@ -212,12 +212,17 @@ fn namespace_group(user: &str) -> Option<String> {
     Some(group)
 }
 
+/// Whether `subject` is this user, or the group of its namespace.
+pub(super) fn is_member(user: &str, subject: &Subject) -> bool {
+    match subject {
+        Subject::User(name) => name == user,
+        Subject::Group(name) => namespace_group(user).as_ref() == Some(name),
+    }
+}
+
 impl SeatHolder {
     pub(super) fn includes(&self, user: &str) -> bool {
-        match &self.subject {
-            Subject::User(name) => name == user,
-            Subject::Group(name) => namespace_group(user).as_ref() == Some(name),
-        }
+        is_member(user, &self.subject)
     }
 
     /// Whether the FlowSchema names nobody else.

@@ -5,19 +5,23 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use apf::bootstrap::AUTOUPDATE_ANNOTATION;
+use apf::classify::SubjectMatcher;
 use apf::seating::Allotment;
 use api::flowcontrol::v1::FlowSchema;
 use api::text::shell_quote;
 use serde::{Serialize, Serializer};
 
 use super::Query;
-use super::diagnosis::{Evidence, LevelTraffic, SeatHolder};
+use super::diagnosis::{Evidence, LevelTraffic, SeatHolder, is_member};
 use super::neighbours::Neighbours;
 use super::usage::Usage;
-use crate::Configuration;
 use crate::configuration::level_name;
 use crate::suggest::JAIL_PREFIX;
 use crate::text::{join_first_names, write_line};
+use crate::{Configuration, Subject, VerbSet};
+
+/// A jail is narrowed to the verbs that have more than this part of the seat time.
+const NARROW_JAIL_SHARE: f64 = 0.75;
 
 /// What to do first, or else what to do about a load that is not wanted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -83,7 +87,7 @@ impl Adviser<'_> {
 
     /// Whether the level's trouble may be meant, as a jail's is.
     pub(super) fn is_jail(&self) -> bool {
-        self.is_holder_alone() || self.traffic.level.name.split('-').next() == Some(JAIL_PREFIX)
+        self.is_holder_alone() || is_name_of_jail(&self.traffic.level.name)
     }
 
     fn add_seats(&self) -> String {
@@ -163,17 +167,44 @@ impl Adviser<'_> {
             (Action::Protect, text, None)
         } else {
             let (text, command) = self.jail(holder);
-            (Action::Jail, format!("{text} This writes the jail:"), Some(command))
+            (Action::Jail, text, Some(command))
         }
     }
 
-    /// The advice to jail the holder, or only its heaviest account, and the command for that.
+    /// The advice to write a jail, and the command for that.
     fn jail(&self, holder: &SeatHolder) -> (String, String) {
+        let (mut text, subject) = self.whom_to_jail(holder);
+        let flag = if subject.is_group() { "--jail-group" } else { "--jail" };
+        let mut arguments = format!("suggest {flag} {}", shell_quote(subject.name()));
+        if let Some(only) = self.verbs_to_jail(&subject) {
+            text +=
+                &format!(" Only the {only} need to move, because they had most of the seat time.");
+            arguments += &format!(" --only {}", only.keyword());
+        }
+        (text + " This writes the jail:", self.command(&arguments))
+    }
+
+    /// Returns `None` if the jail has to take all requests. That is so if `subject` may have a jail
+    /// already: the new one replaces it, and a narrow one would set its requests free.
+    fn verbs_to_jail(&self, subject: &Subject) -> Option<VerbSet> {
+        if has_jail(subject, self.configuration?) {
+            return None;
+        }
+
+        let own = self.traffic.usages.iter().filter(|usage| is_member(usage.user, subject));
+        let all: f64 = own.clone().map(|usage| usage.seat_time).sum();
+        VerbSet::ALL.into_iter().find(|set| {
+            let of_set = own.clone().filter(|usage| set.contains(usage.verb));
+            of_set.map(|usage| usage.seat_time).sum::<f64>() > NARROW_JAIL_SHARE * all
+        })
+    }
+
+    /// The advice to jail the holder or only its heaviest account, and whom it is about.
+    fn whom_to_jail(&self, holder: &SeatHolder) -> (String, Subject) {
         let subject = &holder.subject;
-        let suggest = |flag, name| self.command(&format!("suggest {flag} {}", shell_quote(name)));
         if !subject.is_group() {
             let text = format!("move {subject} to a small level of its own.");
-            return (text, suggest("--jail", subject.name()));
+            return (text, subject.clone());
         }
 
         let Some(Neighbours { heaviest, light }) =
@@ -183,7 +214,7 @@ impl Adviser<'_> {
                 "move {subject} to a small level of its own. That limits every account in the \
                  namespace, also those that send little."
             );
-            return (text, suggest("--jail-group", subject.name()));
+            return (text, subject.clone());
         };
         let text = format!(
             "move the heaviest account, {heaviest}, to a small level of its own, and repeat that \
@@ -191,7 +222,7 @@ impl Adviser<'_> {
              also {}, which held few or none of these seats.",
             join_first_names(&light)
         );
-        (text, suggest("--jail", heaviest))
+        (text, Subject::User(heaviest.to_owned()))
     }
 
     /// Advises to split the level's busiest FlowSchema into flows, if that would keep its users apart.
@@ -251,6 +282,17 @@ impl Adviser<'_> {
         let flags = self.query.input_flags.iter().map(|word| format!(" {}", shell_quote(word)));
         format!("apiserver apf {start}{}", flags.collect::<String>())
     }
+}
+
+fn is_name_of_jail(level: &str) -> bool {
+    level.split('-').next() == Some(JAIL_PREFIX)
+}
+
+fn has_jail(subject: &Subject, configuration: &Configuration) -> bool {
+    let own = subject.matcher();
+    let jails = configuration.schemas().iter().filter(|schema| is_name_of_jail(level_name(schema)));
+    let mut named = jails.flat_map(|schema| &schema.spec.rules).flat_map(|rule| &rule.subjects);
+    named.any(|named| SubjectMatcher::new(named) == own)
 }
 
 fn as_one_text<S: Serializer>(lines: &[String], serializer: S) -> Result<S::Ok, S::Error> {

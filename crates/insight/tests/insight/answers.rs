@@ -6,8 +6,8 @@ use std::collections::{BTreeSet, BinaryHeap};
 use fastrand::Rng;
 use insight::simulate::Intent;
 use insight::simulate::{Forecast, Simulation, Verdict};
-use insight::suggest::{Goal, Suggestion};
-use insight::{Configuration, Metrics, Server, page};
+use insight::suggest::{Choices, Goal, Suggestion};
+use insight::{Configuration, Metrics, Server, Subject, VerbSet, page};
 use serde_json::{Value, json};
 
 use crate::support::{event, level, lines, objects, rejected, schema, simulation, suggest, trace};
@@ -141,6 +141,29 @@ fn an_untrusted_report_says_whether_its_whole_range_is_on_one_side_of_the_log() 
         sides.insert(expected);
     }
     assert!(sides.iter().any(|it| it.contains("below")) && sides.len() > 1, "{sides:?}");
+}
+
+#[test]
+fn the_other_requests_of_a_narrowly_jailed_user_count_as_outside_the_jail() {
+    let mut events = hog_and_victim();
+    for event in events.iter_mut().filter(|event| event["user"]["username"] == "victim") {
+        event["user"]["username"] = "hog".into();
+        event["verb"] = "get".into();
+        event["requestURI"] = "/api/v1/namespaces/shop/pods/a".into();
+    }
+    let base = with_seats(3);
+    let metrics = Metrics::default();
+    let trace = trace(lines(events), &metrics);
+    let hog = Subject::User("hog".to_owned());
+    let choices = Choices { only: Some(VerbSet::Lists), ..Choices::default() };
+    let simulation = simulation(&base, None, &metrics);
+
+    let suggestion =
+        insight::suggest::suggest(Goal::Jail, &hog, choices, &simulation, Some(&trace));
+    let text = suggestion.unwrap().to_string();
+    assert!(text.starts_with("Limits the lists and watches of hog to "), "{text}");
+    assert!(text.contains("no request outside the jail gets a 429, instead of 10"), "{text}");
+    assert!(text.contains("Better off: hog."), "{text}");
 }
 
 #[test]

@@ -2,11 +2,12 @@
 
 use insight::Metrics;
 use insight::live::{Monitor, Sample};
+use insight::suggest::Goal;
 use insight::top::{self, By, Query, SampledTop};
 use serde_json::{Value, json};
 
 use crate::incidents::{dumps, report_on_all, tenants};
-use crate::support::{SMALL, event, lines, on_bootstrap, rejected, trace};
+use crate::support::{SMALL, event, lines, on_bootstrap, rejected, simulation, suggest, trace};
 
 const EXECUTION: &str = "apiserver_flowcontrol_request_execution_seconds";
 const REJECTED: &str = "apiserver_flowcontrol_rejected_requests_total";
@@ -79,12 +80,16 @@ impl Incident {
     }
 
     fn report(&self) -> SampledTop {
+        self.report_under(&tenants(8, true))
+    }
+
+    fn report_under(&self, objects: &[Value]) -> SampledTop {
         let mut monitor = Monitor::summing(100);
         monitor.scrape(100, self.metrics(false));
         (100..=110).for_each(|now| monitor.sample(now, self.sample.clone()));
         // The exact time counts, not the whole second.
         monitor.scrape(111, self.metrics(true).scraped_at(110.0));
-        report_on_all(vec![monitor], &tenants(8, true))
+        report_on_all(vec![monitor], objects)
     }
 
     #[track_caller]
@@ -206,14 +211,52 @@ fn the_main_request_is_that_of_the_holder_or_else_of_the_level() {
 }
 
 #[test]
+fn the_jail_is_narrow_if_lists_or_writes_had_over_three_quarters_of_the_holders_seat_time() {
+    for (seats_by_verb, flag) in [
+        ([("list", 3), ("watch", 1), ("get", 1)], " --only lists"),
+        ([("patch", 3), ("deletecollection", 1), ("list", 1)], " --only writes"),
+        ([("list", 3), ("get", 1), ("patch", 0)], ""),
+        ([("list", 3), ("create", 3), ("get", 0)], ""),
+        ([("get", 5), ("list", 1), ("patch", 0)], ""),
+    ] {
+        let hog = seats_by_verb.map(|(verb, seats)| ("tenants", "hog", verb, "pods", seats));
+        let held = [&hog[..], &[("tenants", "ann", "get", "pods", 3)]].concat();
+        let top = Incident { sample: dumps_of(&held, &[]), ..Incident::new() }.report();
+        assert_eq!(
+            json!(top)["next"]["command"],
+            format!("apiserver apf suggest --jail hog{flag}")
+        );
+    }
+}
+
+#[test]
+fn a_holder_that_has_a_jail_is_advised_one_for_all_its_requests() {
+    let base = on_bootstrap(&tenants(8, true), SMALL);
+    let metrics = Metrics::default();
+    let sample = dumps_of(&[("tenants", "hog", "patch", "pods", 4)], &[]);
+    let incident = Incident { sample, ..Incident::new() };
+
+    for (jailed, flag) in [("hog", ""), ("ann", " --only writes")] {
+        let jail = suggest(Goal::Jail, jailed, &simulation(&base, None, &metrics), None);
+        let mut objects = jail.unwrap().objects;
+        let rule = &mut objects.last_mut().unwrap()["spec"]["rules"][0];
+        rule["resourceRules"][0]["verbs"] = json!(["list", "watch"]);
+        objects.extend(tenants(8, true));
+
+        let top = json!(incident.report_under(&objects));
+        assert_eq!(top["next"]["command"], format!("apiserver apf suggest --jail hog{flag}"));
+    }
+}
+
+#[test]
 fn writes_with_many_watchers_are_said_to_hold_seats_for_them() {
     let watchers = |labels, mean| {
         let name = "apiserver_flowcontrol_watch_count_samples";
         Incident::new().with_times(name, labels, 20.0, mean).assert_says("jail", &[])
     };
     assert!(watchers(TENANTS, 100.0).contains("had 100 watchers on average, and hold extra seats"));
-    assert!(!watchers(TENANTS, 99.0).contains("watch"));
-    assert!(!watchers(r#"priority_level="system""#, 300.0).contains("watch"));
+    assert!(!watchers(TENANTS, 99.0).contains("watchers"));
+    assert!(!watchers(r#"priority_level="system""#, 300.0).contains("watchers"));
 }
 
 #[test]

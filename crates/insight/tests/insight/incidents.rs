@@ -76,7 +76,7 @@ fn a_log_names_the_tenant_and_the_victim_above_the_table() {
         assert!(headline.contains(&expected), "{expected}: {text}");
     }
     assert!(
-        text.ends_with(&format!(" suggest --jail-group {TEAM_B} --audit 'my log'\n")),
+        text.ends_with(&format!(" suggest --jail-group {TEAM_B} --only lists --audit 'my log'\n")),
         "{text}"
     );
 }

@@ -2,8 +2,8 @@
 
 use features::Release;
 use insight::lint::{Policy, Rule, lint};
-use insight::suggest::{Error, GivenSize, Goal};
-use insight::{Metrics, Request, Server, Subject, explain};
+use insight::suggest::{Choices, Error, Goal, Suggestion};
+use insight::{Configuration, Metrics, Request, Server, Subject, VerbSet, explain};
 use serde_json::{Value, json};
 
 use crate::support::{event, level, lines, on_bootstrap, schema, simulation, suggest, trace};
@@ -183,7 +183,7 @@ fn a_group_gets_a_flow_schema_that_takes_its_members_but_not_vital_requests() {
         for goal in [Goal::Jail, Goal::Protect] {
             let simulation = simulation(&base, None, &metrics);
             let suggestion =
-                insight::suggest::suggest(goal, &subject, GivenSize::default(), &simulation, None)
+                insight::suggest::suggest(goal, &subject, Choices::default(), &simulation, None)
                     .unwrap();
             assert_eq!(json!(suggestion)["group"], group);
             // The default FlowSchemas keep the Leases of nodes and of `kube-system`.
@@ -226,13 +226,8 @@ fn a_log_tells_a_group_from_a_user_and_all_members_count_as_jailed() {
         ("system:serviceaccount:ci:bot", None, "is a user, not a group"),
     ] {
         let subject = Subject::Group(group.to_owned());
-        let refused = insight::suggest::suggest(
-            Goal::Jail,
-            &subject,
-            GivenSize::default(),
-            &simulation,
-            trace,
-        );
+        let refused =
+            insight::suggest::suggest(Goal::Jail, &subject, Choices::default(), &simulation, trace);
         assert!(refused.unwrap_err().to_string().contains(cause), "{group}");
     }
 }
@@ -252,4 +247,70 @@ fn a_jail_for_a_part_of_kubernetes_gets_a_warning() {
         let suggestion = suggest(goal, name, &simulation(&base, None, &metrics), None).unwrap();
         assert_eq!(suggestion.to_string().starts_with("WARNING: "), is_warned, "{suggestion}");
     }
+}
+
+fn narrow_jail(name: &str, only: VerbSet, base: &Configuration) -> Suggestion {
+    let choices = Choices { only: Some(only), ..Choices::default() };
+    let metrics = Metrics::default();
+    let simulation = simulation(base, None, &metrics);
+    insight::suggest::suggest(
+        Goal::Jail,
+        &Subject::from_name(name, None),
+        choices,
+        &simulation,
+        None,
+    )
+    .unwrap()
+}
+
+#[test]
+fn a_narrow_jail_takes_only_its_verbs_and_passes_lint() {
+    let bot = "system:serviceaccount:ci:bot";
+    let base = on_bootstrap(&[], Server::default());
+    let lease = "/apis/coordination.k8s.io/v1/namespaces/a/leases/a";
+
+    for (jailed, user) in [(bot, bot), ("system:serviceaccounts:ci", bot), ("jürgen", "jürgen")] {
+        for (only, object_count) in [(VerbSet::Lists, 2), (VerbSet::Writes, 4)] {
+            let suggestion = narrow_jail(jailed, only, &base);
+            assert_eq!(suggestion.objects.len(), object_count);
+            assert_eq!(suggestion.to_string().contains("New watches wait"), only == VerbSet::Lists);
+            let new = on_bootstrap(&suggestion.objects, Server::default());
+            let report = lint(Release::default(), &new, &base, &Policy::default()).unwrap();
+            assert!(report.findings.is_empty(), "{report}");
+
+            for (method, uri, set) in [
+                ("GET", "/api/v1/pods", Some(VerbSet::Lists)),
+                ("GET", "/api/v1/namespaces/a/pods?watch=1", Some(VerbSet::Lists)),
+                ("POST", "/api/v1/namespaces", Some(VerbSet::Writes)),
+                ("PUT", "/api/v1/namespaces/a/pods/a", Some(VerbSet::Writes)),
+                ("PATCH", "/api/v1/nodes/a/status", Some(VerbSet::Writes)),
+                ("DELETE", "/api/v1/namespaces/a/pods/a", Some(VerbSet::Writes)),
+                ("DELETE", "/api/v1/namespaces/a/pods", Some(VerbSet::Writes)),
+                ("GET", "/api/v1/namespaces/a/pods/a", None),
+                ("GET", "/apis", None),
+                ("PUT", lease, None),
+            ] {
+                let request = Request::new(user, &[], method, uri).unwrap();
+                let placement = explain::request(&new, &Metrics::default(), &request).placement;
+                let is_jailed =
+                    suggestion.objects[0]["metadata"]["name"] == placement.unwrap().level;
+                assert_eq!(is_jailed, set == Some(only), "{method} {uri}: {suggestion}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_narrow_jail_replaces_the_earlier_one_and_names_what_is_left_over() {
+    let whole = suggested(Goal::Jail, "ann", &[]).unwrap();
+    let base = on_bootstrap(&whole, Server::default());
+    let names = |objects: &[Value]| Vec::from_iter(objects.iter().map(|it| it["metadata"].clone()));
+
+    let writes = narrow_jail("ann", VerbSet::Writes, &base);
+    assert_eq!(names(&writes.objects), names(&whole));
+    assert!(!writes.to_string().contains("Delete"), "{writes}");
+
+    let lists = narrow_jail("ann", VerbSet::Lists, &base);
+    assert_eq!(names(&lists.objects), vec![json!({ "name": "jail-ann" }); 2]);
+    assert!(lists.to_string().contains("Delete its FlowSchema and level jail-ann-leases"));
 }

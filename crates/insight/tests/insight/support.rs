@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use features::Release;
 use insight::simulate::{self, Report, Simulation};
-use insight::suggest::{self, GivenSize, Goal, Suggestion};
+use insight::suggest::{self, Choices, Goal, Suggestion};
 use insight::trace::{Builder, Trace};
 use insight::{Configuration, Metrics, Objects, Request, Server, Subject};
 use serde_json::{Value, json};
@@ -140,11 +140,5 @@ pub(crate) fn suggest(
     simulation: &Simulation<'_>,
     trace: Option<&Trace>,
 ) -> Result<Suggestion, suggest::Error> {
-    suggest::suggest(
-        goal,
-        &Subject::from_name(name, trace),
-        GivenSize::default(),
-        simulation,
-        trace,
-    )
+    suggest::suggest(goal, &Subject::from_name(name, trace), Choices::default(), simulation, trace)
 }

@@ -2,9 +2,9 @@
 
 use std::io::{self, Read, Write as _};
 
-use insight::Subject;
 use insight::simulate::Simulation;
-use insight::suggest::{GivenSize, Goal, Suggestion, suggest};
+use insight::suggest::{Choices, Goal, Suggestion, suggest};
+use insight::{Subject, VerbSet};
 use settings::flags::help::CommandHelp as _;
 
 use super::cluster::{self, Cluster};
@@ -20,7 +20,7 @@ const USAGE: &str =
 /// Print the FlowSchemas and the priority level that jail or protect a user or a group; changes no cluster
 #[derive(Debug, Clone, PartialEq, clap::Args)]
 #[command(example = "apiserver apf suggest --context prod --audit audit.log --jail bot")]
-#[command(common_flags = &["jail", "protect", "jail-group", "protect-group", "context", "audit", "output"])]
+#[command(common_flags = &["jail", "protect", "jail-group", "protect-group", "only", "context", "audit", "output"])]
 #[group(skip)]
 pub(crate) struct Arguments {
     /// Limit this user to a few seats, such as system:serviceaccount:ci:bot
@@ -35,6 +35,9 @@ pub(crate) struct Arguments {
     /// Like --protect, for all members of a group together
     #[arg(long, value_name = "GROUP")]
     protect_group: Vec<String>,
+    /// Jail only lists and watches, or only writes
+    #[arg(long, value_name = "lists|writes", conflicts_with_all = ["protect", "protect_group"])]
+    only: Option<VerbSet>,
     /// The level's shares [chosen from the log]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=SIZE_MAX))]
     shares: Option<u32>,
@@ -66,6 +69,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         protect,
         jail_group,
         protect_group,
+        only,
         shares,
         queue_length,
         cluster,
@@ -86,13 +90,13 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     let trace = (!logs.is_empty()?).then(|| logs.read(cluster, stdin)).transpose()?;
     let simulation =
         Simulation { base, new: new.as_ref(), metrics, scales: &[], expectations: &[], seed: 0 };
-    let size = GivenSize { shares: *shares, queue_length: *queue_length };
+    let choices = Choices { only: *only, shares: *shares, queue_length: *queue_length };
     let subject = if is_group {
         Subject::Group(name.clone())
     } else {
         Subject::from_name(name, trace.as_ref())
     };
-    let suggestion = suggest(goal, &subject, size, &simulation, trace.as_ref())?;
+    let suggestion = suggest(goal, &subject, choices, &simulation, trace.as_ref())?;
 
     let text = match output {
         Format::Yaml => manifests(&suggestion, *all),

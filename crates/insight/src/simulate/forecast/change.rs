@@ -122,7 +122,7 @@ pub(super) fn compare_users(
             others_gain && is.nominal < was.nominal && verdict == Some(Verdict::Loses);
         let is_in_jail = is_custom
             && match intent {
-                Intent::Jail(jailed) => jailed.includes(&plan.classes[classes[0]].user),
+                Intent::Jail(..) => intent.covers(&plan.classes[classes[0]]),
                 Intent::Protect(_) => false,
                 Intent::Unknown => {
                     !old_levels.contains(row.level.as_str()) && (is_capped || pays_for_others)

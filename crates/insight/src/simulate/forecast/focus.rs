@@ -2,19 +2,34 @@
 //! user. The prediction then counts the 429s of these requests, and not the total.
 
 use super::Range;
-use crate::Subject;
 use crate::simulate::summary::ComparedRuns;
 use crate::simulate::tally::RunResults;
+use crate::trace::RequestClass;
+use crate::{Subject, VerbSet};
 
 /// What the new configuration is meant to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Intent<'a> {
     /// The user wrote the configuration, so a jail has to be recognised by its effect.
     Unknown,
-    /// It throttles this user.
-    Jail(&'a Subject),
+    /// It throttles this user's requests, or only some of them.
+    Jail(&'a Subject, Option<VerbSet>),
     /// It shields this user from the others.
     Protect(&'a Subject),
+}
+
+impl Intent<'_> {
+    /// Whether these requests are meant to be throttled or shielded.
+    pub(crate) fn covers(self, class: &RequestClass) -> bool {
+        match self {
+            Self::Unknown => false,
+            Self::Jail(subject, only) => {
+                subject.includes(&class.user)
+                    && only.is_none_or(|only| only.contains(&class.shape.verb))
+            }
+            Self::Protect(subject) => subject.includes(&class.user),
+        }
+    }
 }
 
 /// The 429s of the requests that the new configuration is meant to help.
@@ -39,13 +54,12 @@ impl Focus {
         alternatives: &[RunResults],
     ) -> Option<Self> {
         let (plan, run) = runs.new.as_ref()?;
-        let split = |subject: &Subject| -> (Vec<usize>, Vec<usize>) {
-            (0..plan.classes.len()).partition(|class| subject.includes(&plan.classes[*class].user))
-        };
+        let (covered, others): (Vec<_>, Vec<_>) =
+            (0..plan.classes.len()).partition(|class| intent.covers(&plan.classes[*class]));
         let (protected, classes) = match intent {
             Intent::Unknown => (None, outside_jail?),
-            Intent::Jail(subject) => (None, split(subject).1),
-            Intent::Protect(subject) => (Some(subject.clone()), split(subject).0),
+            Intent::Jail(..) => (None, others),
+            Intent::Protect(subject) => (Some(subject.clone()), covered),
         };
 
         Some(Self {
