@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::metrics::{ExecutionTime, label_value, split_sample};
 
-const EVICTIONS: &str = "pods/eviction";
+pub(crate) const EVICTIONS: &str = "pods/eviction";
 /// The server counts the 429s of paths such as `/apis` without naming the path.
 const NO_RESOURCE: &str = "non-resource requests";
 

@@ -22,6 +22,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use self::diagnosis::{Diagnosis, Evidence};
+use self::other_rejections::OtherRejections;
 use crate::simulate::{self, RoutingPlan};
 use crate::trace::{Outcome, Reading, SECOND, Trace};
 use crate::{Configuration, Metrics};
@@ -38,6 +39,8 @@ pub struct Top {
     pub start: Timestamp,
     /// When the last counted request arrived.
     pub end: Timestamp,
+    #[serde(flatten)]
+    pub(crate) other_rejections: OtherRejections,
     #[serde(flatten)]
     diagnosis: Diagnosis,
     /// The groups, sorted as the query asks.
@@ -151,7 +154,7 @@ pub(crate) fn aggregate_requests(
             continue;
         }
         span = (span.0.min(request.arrival), span.1.max(request.arrival));
-        let served = request.duration.filter(|_| request.outcome == Outcome::Served);
+        let served = request.duration.filter(|_| request.outcome.is_admitted());
         let seat_seconds = served.map_or(0.0, |_| plan.seat_seconds(request, service));
         for sum in [&mut sums[row_of[request.class as usize]], &mut total] {
             *sum.levels.entry(plan.level_name(request.class)).or_default() += 1;
@@ -175,6 +178,7 @@ pub(crate) fn aggregate_requests(
         by: query.by.clone(),
         start: timestamp_at_offset(trace, span.0),
         end: timestamp_at_offset(trace, span.1),
+        other_rejections: OtherRejections::in_log(trace, &window),
         diagnosis: Diagnosis::default(),
         rows,
         total: Row { level: String::new(), ..total.row(Vec::new(), is_timed) },

@@ -47,11 +47,8 @@ pub struct SampledTop {
     servers: Option<usize>,
     /// `None` if the 429s could not be counted.
     rejected: Option<u64>,
-    /// The 429s of `pods/eviction`, if there were any.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    rejected_evictions: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    other_rejections: Option<OtherRejections>,
+    #[serde(flatten)]
+    other_rejections: OtherRejections,
     /// Only if no level was troubled during the samples.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     earlier_rejections: Vec<EarlierRejections>,
@@ -118,9 +115,7 @@ impl SampledTop {
             Diagnosis::new(troubled.collect(), Evidence::Samples, configuration.as_ref(), query);
 
         let servers = connections.iter().flat_map(|connection| &connection.servers);
-        let running = servers.clone().filter(|server| !server.may_have_restarted).count();
-        let work = servers.filter_map(|server| server.work());
-        let rejected_evictions = work.map(|(work, _)| work.rejected_evictions).sum::<f64>() as u64;
+        let running = servers.filter(|server| !server.may_have_restarted).count();
         let rejected = connections.iter().filter_map(Connection::rejections);
         let rejected = rejected.map(|sums| sums.values().sum::<u64>()).reduce(|a, b| a + b);
         let earlier_rejections = match diagnosis.levels.is_empty() {
@@ -139,8 +134,7 @@ impl SampledTop {
             samples: connections.iter().map(|connection| connection.totals.samples).sum(),
             servers: first.can_identify_servers().then_some(running),
             rejected,
-            rejected_evictions: Some(rejected_evictions).filter(|count| *count > 0),
-            other_rejections: OtherRejections::find(&connections),
+            other_rejections: OtherRejections::in_samples(&connections),
             earlier_rejections,
             diagnosis,
             rows: sorted_rows(&connections, query),
@@ -266,14 +260,7 @@ impl fmt::Display for SampledTop {
             (None, true) => writeln!(out, "No level kept requests waiting. The 429s are unknown.")?,
             (None, false) => writeln!(out, "The 429s are unknown.")?,
         }
-        self.other_rejections.iter().try_for_each(|other| write!(out, "{other}"))?;
-        if let Some(count) = self.rejected_evictions {
-            let requests = count_with_noun(count, "request");
-            writeln!(
-                out,
-                "{requests} for pods/eviction got a 429, which a disruption budget may have sent."
-            )?;
-        }
+        write!(out, "{}", self.other_rejections)?;
 
         let servers = match self.servers {
             Some(count) => count_with_noun(count as u64, "API server"),

@@ -93,11 +93,12 @@ impl fmt::Display for Top {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let requests = count_with_noun(self.total.requests, "request");
         let rejected = self.total.rejected;
-        writeln!(
-            out,
-            "{requests} from {:.0} to {:.0}; {rejected} got a 429.",
-            self.start, self.end
-        )?;
+        let outcome = match self.other_rejections.is_empty() {
+            true => format!("{rejected} got a 429"),
+            false => format!("flow control rejected {rejected}. The table counts no other 429s"),
+        };
+        writeln!(out, "{requests} from {:.0} to {:.0}; {outcome}.", self.start, self.end)?;
+        write!(out, "{}", self.other_rejections)?;
         self.describe_heaviest().iter().try_for_each(|text| write_line(out, text))?;
         self.diagnosis.write_headline(out)?;
         writeln!(out)?;

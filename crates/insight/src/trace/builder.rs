@@ -287,7 +287,11 @@ impl Sink for Builder {
             client: stable_hash(&(record.user, record.source)) as u16,
             schema: 0,
             seats: 0,
-            outcome: if is_rejected { Outcome::Rejected } else { Outcome::Served },
+            outcome: match record.code {
+                429 if is_rejected => Outcome::Rejected,
+                429 => Outcome::RefusedLater,
+                _ => Outcome::Served,
+            },
         };
 
         // Records without groups come from GKE, whose file names say nothing about the server.

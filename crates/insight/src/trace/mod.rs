@@ -91,8 +91,18 @@ impl LoggedRequest {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
+    /// Flow control admitted the request, and its response was no 429.
     Served,
+    /// Flow control admitted the request, but something else sent a 429, such as the watch cache.
+    RefusedLater,
     Rejected,
+}
+
+impl Outcome {
+    /// Whether the request got seats.
+    pub(crate) fn is_admitted(self) -> bool {
+        self != Self::Rejected
+    }
 }
 
 /// The source of a service time.

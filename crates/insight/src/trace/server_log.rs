@@ -8,7 +8,7 @@ use foldhash::fast::RandomState;
 use indexmap::IndexSet;
 
 use super::builder::{REQUESTS_MAX, stable_hash};
-use super::{Outcome, RequestClass, ServerTrace, ServiceTimeSource};
+use super::{RequestClass, ServerTrace, ServiceTimeSource};
 
 #[derive(Default)]
 pub(super) struct ServerLog {
@@ -71,7 +71,7 @@ impl ServerLog {
             let Ok(at) = self.lines.binary_search_by_key(&request.id, |it| it.id) else { continue };
             let RequestLogLine { service, schema, seats, .. } = self.lines[at];
             (request.schema, request.seats, knows_any) = (schema, seats, true);
-            let (Some(service), Outcome::Served) = (service, request.outcome) else { continue };
+            let Some(service) = service.filter(|_| request.outcome.is_admitted()) else { continue };
             if classes[request.class as usize].shape.sends_initial_events() {
                 request.set_seat_time_of_watch(service, ServiceTimeSource::ServerLog);
             } else {

@@ -11,7 +11,7 @@ use std::ops::Range;
 use apf::config::EXEMPT;
 
 use super::watch_role::WatchRole;
-use super::{LoggedRequest, Outcome, RequestShape, SECOND, ServiceTimeSource, Trace};
+use super::{LoggedRequest, RequestShape, SECOND, ServiceTimeSource, Trace};
 use crate::metrics::ExecutionTime;
 use crate::simulate::Doubt;
 use crate::text::join_first_names;
@@ -47,7 +47,7 @@ impl Trace {
         let mut by_route = BTreeMap::<_, LoggedWatches<'_>>::new();
         for request in self.servers.iter_mut().flat_map(|server| &mut server.requests) {
             let class = request.class as usize;
-            let (Some(route), Outcome::Served) = (watch_routes[class], request.outcome) else {
+            let Some(route) = watch_routes[class].filter(|_| request.outcome.is_admitted()) else {
                 continue;
             };
             let watches = by_route.entry(route).or_default();
@@ -116,7 +116,7 @@ impl Trace {
         filter: impl Fn(&RequestShape, ServiceTimeSource) -> bool,
     ) -> Option<String> {
         let mut is_selected = vec![false; self.classes.len()];
-        for request in self.requests_in(window).filter(|it| it.outcome == Outcome::Served) {
+        for request in self.requests_in(window).filter(|it| it.outcome.is_admitted()) {
             let class = request.class as usize;
             let shape = &self.classes[class].shape;
             if !is_selected[class] && shape.is_watch() && filter(shape, request.basis) {

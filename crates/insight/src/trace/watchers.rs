@@ -6,7 +6,7 @@ use std::sync::Arc;
 use apf::watch_tracker::WatchTracker;
 
 use super::watch_role::{Unaligned, WatchRole};
-use super::{LoggedRequest, Outcome, RequestClass, RequestShape};
+use super::{LoggedRequest, RequestClass, RequestShape};
 use crate::Metrics;
 
 /// Counts the watches that each write notifies, and stores the count in its [`WatchRole`].
@@ -37,7 +37,7 @@ pub(super) fn count_watchers_per_write(
                 + watches_missing_from_log(shape, &logged, metrics);
             let notified_watches = Unaligned(u32::try_from(watchers).unwrap_or(u32::MAX));
             request.watch_role = WatchRole::Write { notified_watches };
-        } else if request.outcome == Outcome::Served {
+        } else if request.outcome.is_admitted() {
             let node = shape.selects_single_node.then_some("node");
             open.insert((request.watch_end(), number), tracker.register(&target, node));
         }

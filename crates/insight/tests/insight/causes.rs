@@ -330,7 +330,7 @@ fn a_clear_excess_of_429s_is_reported_with_its_resources() {
     let mixed = other.with_counter(REJECTED, TENANTS, 5.0);
     mixed.assert_says("jail", &["\n11 requests got", "counts include the 429s of flow control"]);
 
-    for (of_flow_control, all) in [(5.0, 7.0), (1000.0, 1100.0), (9.0, 5.0)] {
+    for (of_flow_control, all) in [(0.0, 2.0), (1000.0, 2000.0), (9.0, 5.0)] {
         let flood = Incident::quiet().with_counter(REJECTED, TENANTS, of_flow_control);
         assert_eq!(json!(flood.with_429s(pods, all).report())["otherRejections"], Value::Null);
     }

@@ -3,7 +3,7 @@
 use insight::Metrics;
 use insight::top::{self, By, Order, Query, QueryError, Top};
 use insight::trace::Builder;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::support::{event, lines, one_level, recording, rejected, trace};
 
@@ -161,4 +161,36 @@ fn the_seat_time_of_a_watch_without_a_revision_is_unknown_too() {
     let trace = trace(lines(events.concat()), &metrics);
     let top = top::log(&trace, &one_level(4), &metrics, &Query::new(By::User)).unwrap();
     assert!(top.to_string().contains("the watches of any, latest is unknown"), "{top}");
+}
+
+#[test]
+fn the_429s_that_flow_control_did_not_send_are_counted_apart() {
+    let refused = |second: u32| {
+        let mut event = event("operator", f64::from(second), 0.004);
+        event["responseStatus"] = json!({ "code": 429, "reason": "TooManyRequests" });
+        event
+    };
+    let mut eviction = refused(70);
+    eviction["verb"] = "create".into();
+    eviction["requestURI"] = "/api/v1/namespaces/shop/pods/a/eviction".into();
+    // Overlapping exports repeat an event.
+    let events = [refused(1), refused(2), refused(2), eviction, rejected("ann", 80.0)];
+    let metrics = Metrics::default();
+    let trace = trace(lines(events), &metrics);
+    let report = |after: &str| {
+        let query = Query { after: after.parse().ok(), ..Query::new(By::User) };
+        top::log(&trace, &one_level(4), &metrics, &query).unwrap()
+    };
+
+    let text = report("").to_string();
+    for expected in [
+        "; flow control rejected 1. The table counts no other 429s.\n",
+        "\n2 requests got a 429 that flow control did not send.",
+        "The most 429s were for pods (2).\n1 request for pods/eviction got a 429",
+    ] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+    let whole = json!(report(""));
+    assert_eq!([&whole["otherRejections"]["rejected"], &whole["rejectedEvictions"]], [2, 1]);
+    assert!(report("10:01:15").to_string().contains("; 1 got a 429.\nLevel"));
 }

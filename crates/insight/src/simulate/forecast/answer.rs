@@ -55,6 +55,9 @@ impl Forecast {
         let requests = count_with_noun(by_user.total.requests, "request");
         let rejected = by_user.total.rejected;
         let mut text = format!("In the log, {rejected} of {requests} got a 429");
+        if !by_user.other_rejections.is_empty() {
+            text += " from flow control";
+        }
         let has_most = by_user.rows.iter().find(|row| 2 * row.rejected > rejected);
         if let Some(row) = has_most {
             let part = if row.rejected == rejected { "all" } else { "most" };

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::ClientCall;
 use super::timing::median;
 use crate::simulate::plan::SimulatedRequest;
-use crate::trace::{LoggedRequest, Outcome, SECOND, Trace};
+use crate::trace::{LoggedRequest, SECOND, Trace};
 
 /// Watches that end within this time of each other are taken as a sign that their client process
 /// stopped.
@@ -50,7 +50,7 @@ fn is_watch(trace: &Trace, job: SimulatedRequest) -> bool {
 
 fn looks_like_informer(trace: &Trace, requests: &[(&LoggedRequest, SimulatedRequest)]) -> bool {
     let lists = || requests.iter().filter(|(_, job)| !is_watch(trace, *job));
-    let served = lists().filter(|(list, _)| list.outcome == Outcome::Served).count();
+    let served = lists().filter(|(list, _)| list.outcome.is_admitted()).count();
     served > 0 && 2 * (requests.len() - lists().count()) > served
 }
 
@@ -95,7 +95,7 @@ pub(super) fn set_deadlines_to_process_stop(
             {
                 std::mem::take(life).cancel_calls_at(stop.min(request.arrival), attempts);
             }
-        } else if request.outcome == Outcome::Served {
+        } else if request.outcome.is_admitted() {
             life.ends[0] = life.ends[0].max(request.watch_end());
             life.ends.sort_unstable();
         }

@@ -16,7 +16,7 @@ use apf::seating::{Allotment, Seating};
 use super::Arrival;
 use crate::simulate::engine::{FIRST_ADJUSTMENT, PERIOD, moment_from_micros, moment_to_micros};
 use crate::simulate::plan::RoutingPlan;
-use crate::trace::{LoggedRequest, Outcome};
+use crate::trace::LoggedRequest;
 
 /// The execution time that the replay attributes to a served request.
 #[derive(Debug, Clone, Copy, Default)]
@@ -80,7 +80,9 @@ pub(super) fn estimate_execution_times(
     };
 
     for (number, (request, (now, job))) in logged.iter().zip(arrivals).enumerate() {
-        if let (Outcome::Served, Some(duration)) = (request.outcome, request.duration) {
+        if request.outcome.is_admitted()
+            && let Some(duration) = request.duration
+        {
             replay.advance(Some(*now));
             let placed = plan.route(job.class).placed;
             let work = plan.work_estimate(job);

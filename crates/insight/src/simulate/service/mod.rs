@@ -13,7 +13,7 @@ use self::work::ExecutionMicros;
 use super::plan::{RoutingPlan, SimulatedRequest};
 use super::slowdown::SlowdownModel;
 use super::{Error, ServiceTimes};
-use crate::trace::{LoggedRequest, Outcome, SECOND, ServiceTimeSource, Trace};
+use crate::trace::{LoggedRequest, SECOND, ServiceTimeSource, Trace};
 
 /// A request's estimated service time is capped at its duration. The excess is redistributed to
 /// other requests in this many iterations.
@@ -114,7 +114,7 @@ fn service_times_of_served_requests(
 }
 
 fn has_service_time(request: &LoggedRequest) -> bool {
-    request.outcome == Outcome::Served
+    request.outcome.is_admitted()
         && (request.duration.is_some() || request.basis != ServiceTimeSource::Unknown)
 }
 
