@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::connection::Connection;
+use super::diagnosis::TroubledLevel;
 use crate::live::ScrapedServer;
 use crate::metrics::RejectionLabels;
 use crate::text::write_line;
@@ -34,16 +35,23 @@ struct RejectionCount {
 }
 
 impl EarlierRejections {
-    /// Has one entry for each server whose flow control has ever rejected a request.
-    pub(super) fn of_all_servers(connections: &[Connection<'_>]) -> Vec<Self> {
+    /// Has one entry for each server that has ever rejected a request outside the `troubled` levels,
+    /// which the report describes anyway.
+    pub(super) fn of_all_servers(
+        connections: &[Connection<'_>],
+        troubled: &[TroubledLevel],
+    ) -> Vec<Self> {
         let all = connections.iter().flat_map(|connection| {
-            connection.servers.iter().map(|server| Self::new(server, connection.number))
+            connection.servers.iter().map(|server| Self::new(server, connection.number, troubled))
         });
         all.filter(|earlier| !earlier.counts.is_empty()).collect()
     }
 
-    fn new(server: &ScrapedServer, number: Option<usize>) -> Self {
-        let counts = server.rejections.iter().map(|(labels, count)| RejectionCount {
+    fn new(server: &ScrapedServer, number: Option<usize>, troubled: &[TroubledLevel]) -> Self {
+        let of_calm_levels = server.rejections.iter().filter(|(labels, _)| {
+            !troubled.iter().any(|level| level.server == number && level.name == labels.level)
+        });
+        let counts = of_calm_levels.map(|(labels, count)| RejectionCount {
             labels: labels.clone(),
             rejected: *count as u64,
         });

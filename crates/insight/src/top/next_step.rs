@@ -18,6 +18,7 @@ use super::usage::Usage;
 use crate::configuration::level_name;
 use crate::suggest::JAIL_PREFIX;
 use crate::text::{join_first_names, write_line};
+use crate::work_counters::Dependency;
 use crate::{Configuration, Subject, VerbSet};
 
 /// A jail is narrowed to the verbs that have more than this part of the seat time.
@@ -68,9 +69,9 @@ impl Adviser<'_> {
             return NextStep { action: Action::StopExempt, level, lines, command: None };
         }
 
-        let dependency = cause.slow_dependencies.first().map(|slow| {
-            (Action::FixDependency, format!("find out why {} is slow.", slow.dependency))
-        });
+        let slowest = cause.slow_dependencies.first();
+        let dependency =
+            slowest.map(|slow| (Action::FixDependency, self.fix_dependency(&slow.dependency)));
         let distinguisher = self.distinguish().map(|text| (Action::Distinguish, text));
         let (action, if_unwanted, command) = self.curb_load();
         let question = (action, format!("is the load in level {level} wanted?"));
@@ -88,6 +89,19 @@ impl Adviser<'_> {
     /// Whether the level's trouble may be meant, as a jail's is.
     pub(super) fn is_jail(&self) -> bool {
         self.is_holder_alone() || is_name_of_jail(&self.traffic.level.name)
+    }
+
+    fn fix_dependency(&self, dependency: &Dependency) -> String {
+        let advice = format!("find out why {dependency} is slow.");
+        if *dependency == Dependency::Etcd {
+            return advice;
+        }
+        format!(
+            "{advice} Its own requests may wait in level {}. If they do, keep seats for its user, \
+             with `{}`.",
+            self.traffic.level.name,
+            self.command("suggest --protect USER")
+        )
     }
 
     fn add_seats(&self) -> String {

@@ -49,7 +49,7 @@ pub struct SampledTop {
     rejected: Option<u64>,
     #[serde(flatten)]
     other_rejections: OtherRejections,
-    /// Only if no level was troubled during the samples.
+    /// Those of the levels that were not troubled during the samples.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     earlier_rejections: Vec<EarlierRejections>,
     #[serde(flatten)]
@@ -118,10 +118,7 @@ impl SampledTop {
         let running = servers.filter(|server| !server.may_have_restarted).count();
         let rejected = connections.iter().filter_map(Connection::rejections);
         let rejected = rejected.map(|sums| sums.values().sum::<u64>()).reduce(|a, b| a + b);
-        let earlier_rejections = match diagnosis.levels.is_empty() {
-            true => EarlierRejections::of_all_servers(&connections),
-            false => Vec::new(),
-        };
+        let earlier_rejections = EarlierRejections::of_all_servers(&connections, &diagnosis.levels);
 
         let mut limits: IndexSet<_> =
             connections.iter().flat_map(|it| limits(it, seconds)).collect();

@@ -159,7 +159,16 @@ fn a_dependency_is_named_if_its_calls_are_slow_and_explain_half_of_the_time() {
             level.with_times(histogram, labels, calls, mean_seconds)
         };
         let fact = format!("{name} took 2.0s on average. This is known only for the whole server.");
-        let advice = format!("Next: find out why {name} is slow.\nIf the trouble remains: is the");
+        let own_requests = match name {
+            "etcd" => "",
+            _ => {
+                " Its own requests may wait in level tenants. If they do, keep seats for its user, \
+                  with `apiserver apf suggest --protect USER`."
+            }
+        };
+        let advice = format!(
+            "Next: find out why {name} is slow.{own_requests}\nIf the trouble remains: is the"
+        );
         incident(10.0, 2.0).assert_says("fixDependency", &[&fact, &advice, "--jail hog"]);
 
         for (calls, mean_seconds) in [(9.0, 2.0), (80.0, 0.5)] {
@@ -312,6 +321,14 @@ fn a_quiet_report_has_the_five_largest_counts_of_earlier_429s() {
     for incident in [Incident::quiet(), Incident::new()] {
         assert!(!incident.report().to_string().contains("earlier"));
     }
+}
+
+#[test]
+fn a_troubled_level_does_not_hide_the_earlier_429s_of_another() {
+    let calm = r#"flow_schema="jobs",priority_level="calm",reason="time-out""#;
+    let earlier = "\n  1000 in level calm, of FlowSchema jobs, for time-out\nTo see who";
+    let text = Incident::new().with_counter(REJECTED, calm, 0.0).assert_says("jail", &[earlier]);
+    assert!(!text.contains("in level tenants, of"), "{text}");
 }
 
 #[test]
