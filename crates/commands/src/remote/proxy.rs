@@ -1,6 +1,6 @@
 //! `kubectl proxy`, which adds the user's credentials to this process's requests to the cluster.
 
-use std::io::{BufRead as _, BufReader, Read, Write as _};
+use std::io::{BufRead as _, BufReader, Read, Write};
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
 use std::sync::Arc;
@@ -15,6 +15,8 @@ use super::upstream::Upstream;
 use super::{Kubectl, KubectlError};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// What kubectl logs when this process drops a request, as at the end of the samples.
+const DROPPED_REQUEST: &str = "context canceled";
 
 /// A `kubectl proxy` on a Unix socket. Dropping this kills it.
 pub(crate) struct Proxy {
@@ -51,7 +53,7 @@ impl Proxy {
         let last_error_line = Arc::<Mutex<String>>::default();
         if let Some(errors) = child.stderr.take() {
             let last_error_line = Arc::clone(&last_error_line);
-            std::thread::spawn(move || relay(errors, &last_error_line));
+            std::thread::spawn(move || relay(errors, std::io::stderr(), &last_error_line));
         }
         let mut proxy =
             Self { child, socket: socket.clone(), _directory: directory, last_error_line };
@@ -93,11 +95,12 @@ impl Drop for Proxy {
 }
 
 /// Forwards kubectl's messages, such as a login prompt, and skips immediate repeats.
-fn relay(errors: impl Read, last_error_line: &Mutex<String>) {
-    for line in BufReader::new(errors).lines().map_while(Result::ok) {
+fn relay(errors: impl Read, mut out: impl Write, last_error_line: &Mutex<String>) {
+    let lines = BufReader::new(errors).lines().map_while(Result::ok);
+    for line in lines.filter(|line| !line.contains(DROPPED_REQUEST)) {
         let message = without_log_header(&line);
         if std::mem::replace(&mut *last_error_line.lock(), message.to_owned()) != message {
-            drop(writeln!(std::io::stderr(), "kubectl: {}", api::text::printable(message)));
+            drop(writeln!(out, "kubectl: {}", api::text::printable(message)));
         }
     }
 }
@@ -106,4 +109,18 @@ fn without_log_header(line: &str) -> &str {
     line.split_once("] ")
         .filter(|(header, _)| header.contains(".go:"))
         .map_or(line, |(_, message)| message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dropped_request_is_not_relayed() {
+        let errors = "Öffne den Browser\n\
+            E0302 10:00:00.1 7 proxy_server.go:147] Error while proxying request: context canceled\n";
+        let mut out = Vec::new();
+        relay(errors.as_bytes(), &mut out, &Mutex::default());
+        assert_eq!(String::from_utf8(out).unwrap(), "kubectl: Öffne den Browser\n");
+    }
 }
