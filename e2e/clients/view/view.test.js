@@ -306,11 +306,15 @@ test("nothing is cut off on a phone", async (context) => {
   }
 });
 
-test("a phone shows the headings of the 429s and the level of each user", async () => {
+test("a phone shows the headings of the 429s, the level of each user, and the means", async () => {
   const { page } = await view("--demo");
   await page.setViewportSize({ width: 360, height: 667 });
   await page.locator(".rejections th", { hasText: "429s in" }).waitFor();
   await page.locator(".users").getByText("ci", { exact: true }).first().waitFor();
+  for (const table of [".users", ".flows"]) {
+    await page.locator(table).getByText("mean of").waitFor();
+    await page.locator(`${table} td:nth-child(7)`).first().waitFor();
+  }
 });
 
 test("the demo overloads a level", async () => {

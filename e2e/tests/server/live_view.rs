@@ -344,6 +344,24 @@ fn a_user_who_may_read_only_the_metrics_sees_seats_and_429s() {
 }
 
 #[test]
+fn a_viewer_in_a_full_level_is_told_what_happens_to_the_pages_own_requests() {
+    if skip_without("kubectl") {
+        return;
+    }
+    let server = Running::with(&["--enable-rehearsal"]);
+    let rbac = "/apis/rbac.authorization.k8s.io/v1";
+    let rules = json!([{"verbs": ["get"], "nonResourceURLs": ["*"]}]);
+    server.create(&format!("{rbac}/clusterroles"), cluster_role("a", &rules));
+    server.create(&format!("{rbac}/clusterrolebindings"), cluster_role_binding("a", "User", "bob"));
+    let view = View::start(port_of(&server), &json!({"token": "bobtoken"}));
+    view.wait_for_text("live, ");
+
+    let spec = json!({"occupy": {"priorityLevel": "global-default"}});
+    server.create(FAULTS, json!({"metadata": {"name": "full"}, "spec": spec}));
+    view.wait_for_text("The page's own requests wait in level global-default");
+}
+
+#[test]
 #[cfg(target_os = "linux")]
 fn a_signal_ends_kubectl_too() {
     use std::os::unix::net::UnixStream;

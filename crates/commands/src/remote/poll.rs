@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use http::StatusCode;
 use insight::live::{Linted, Monitor, Sample, Source};
 use insight::{Metrics, Objects};
 use parking_lot::Mutex;
@@ -16,10 +17,11 @@ const DUMP_QUEUES: &str = "/debug/api_priority_and_fairness/dump_queues";
 const DUMP_REQUESTS: &str =
     "/debug/api_priority_and_fairness/dump_requests?includeRequestDetails=1";
 const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
+const LIVEZ: &str = "/livez";
 
 /// Every path that is polled.
-pub(crate) const PATHS: [&str; 7] =
-    [DUMP_LEVELS, DUMP_QUEUES, DUMP_REQUESTS, METRICS, SCHEMAS, LEVELS, FAULTS];
+pub(crate) const PATHS: [&str; 8] =
+    [DUMP_LEVELS, DUMP_QUEUES, DUMP_REQUESTS, METRICS, SCHEMAS, LEVELS, FAULTS, LIVEZ];
 
 pub(super) const FAST_INTERVAL: Duration = Duration::from_secs(1);
 /// APF adjusts its seat limits this often. Scrapes are rare, because each one has megabytes.
@@ -31,6 +33,31 @@ const PAUSE_PER_SCRAPE: u32 = 20;
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 pub(crate) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
+    // The first request holds up all others until it has logged in, so it must not wait in a queue.
+    check_liveness(upstream, monitor).await;
+
+    tokio::select! {
+        never = follow_sources(upstream, monitor) => never,
+        never = follow_liveness(upstream, monitor) => never,
+    }
+}
+
+async fn follow_liveness(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
+    loop {
+        sleep(FAST_INTERVAL).await;
+        if monitor.lock().wants_liveness_check(now()) {
+            check_liveness(upstream, monitor).await;
+        }
+    }
+}
+
+async fn check_liveness(upstream: &Upstream, monitor: &Mutex<Monitor>) {
+    if upstream.get(LIVEZ, &[]).await.is_ok() {
+        monitor.lock().confirm_liveness(now());
+    }
+}
+
+async fn follow_sources(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
     // Scrape first, because this is the baseline from which 429s are counted.
     let took = scrape(upstream, monitor).await;
 
@@ -42,7 +69,7 @@ pub(crate) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infall
             let seats = monitor.lock().seats();
             match lint(upstream, seats, &mut linted).await {
                 Ok(linted) => monitor.lock().configure(linted),
-                Err(why) => monitor.lock().fail(Source::Objects, why.to_string()),
+                Err(why) => record_failure(&mut monitor.lock(), Source::Objects, &why),
             }
         }
     };
@@ -85,6 +112,16 @@ pub(super) async fn follow_load(
     }
 }
 
+fn record_failure(monitor: &mut Monitor, source: Source, why: &Failure) {
+    let message = match (why.downcast_ref::<FetchError>(), monitor.own_level()) {
+        (Some(FetchError::Failed(StatusCode::TOO_MANY_REQUESTS, _)), Some(level)) => {
+            format!("This command's own requests go to level {level}, and got a 429.")
+        }
+        _ => why.to_string(),
+    };
+    monitor.fail(source, message);
+}
+
 fn ticks(period: Duration) -> tokio::time::Interval {
     let mut ticks = tokio::time::interval(period);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
@@ -96,7 +133,7 @@ pub(super) async fn sample(upstream: &Upstream, monitor: &Mutex<Monitor>) {
     let second = now();
     match read_dumps(upstream).await {
         Ok(sample) => monitor.lock().sample(second, sample),
-        Err(why) => monitor.lock().fail(Source::Dumps, why.to_string()),
+        Err(why) => record_failure(&mut monitor.lock(), Source::Dumps, &why),
     }
 }
 
@@ -114,7 +151,7 @@ pub(super) async fn scrape(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Dur
     let took = start.elapsed();
     match metrics {
         Ok(metrics) => monitor.lock().scrape(now(), metrics),
-        Err(why) => monitor.lock().fail(Source::Metrics, why.to_string()),
+        Err(why) => record_failure(&mut monitor.lock(), Source::Metrics, &why),
     }
     took
 }

@@ -54,7 +54,7 @@ impl FlowLoad {
         Self { seats: self.seats + other.seats, waiting: self.waiting + other.waiting }
     }
 
-    fn total(self) -> u64 {
+    pub(super) fn total(self) -> u64 {
         self.seats + self.waiting
     }
 }
@@ -92,6 +92,20 @@ impl<const N: usize> FlowSamples<N> {
             (*second, loads.fold(FlowLoad::default(), FlowLoad::plus))
         });
         loads.collect()
+    }
+
+    /// The busiest of the flows that match. `matches` also gets the second of the sample.
+    pub(super) fn busiest(
+        &self,
+        matches: impl Fn(u64, &[String; N]) -> bool,
+    ) -> Option<&[String; N]> {
+        let mut loads = BTreeMap::<_, u64>::new();
+        for (second, flows) in &self.samples {
+            for flow in flows.iter().filter(|flow| matches(*second, &flow.key)) {
+                *loads.entry(&flow.key).or_default() += flow.load.total();
+            }
+        }
+        loads.into_iter().max_by_key(|(_, load)| *load).map(|(key, _)| key)
     }
 
     /// All flows, busiest first. A flow's load is its seats in use plus its queued requests.

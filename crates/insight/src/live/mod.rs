@@ -3,6 +3,7 @@
 
 mod flows;
 mod history;
+mod own_requests;
 mod rejections;
 mod servers;
 #[cfg(test)]
@@ -184,6 +185,10 @@ pub struct Monitor {
     pub(crate) server_changed: Option<u64>,
     /// When the dumps could last be read again after a failure.
     recovered: Option<u64>,
+    /// The level in which the last sample was requested.
+    own_level: Option<String>,
+    /// When `/livez` last responded.
+    liveness_confirmed: Option<u64>,
 }
 
 impl Monitor {
@@ -262,10 +267,13 @@ impl Monitor {
         self.extend_histories(now);
         self.is_sampled_from_metrics = false;
 
-        let flow = |it: &RequestRow| [&it.level, &it.schema, &it.distinguisher].map(String::clone);
-        self.flows.add(now, requests.iter().map(|request| (flow(request), String::new(), request)));
+        let own = own_requests::extract(&mut senders);
+        self.own_level = own_requests::level(&own);
 
-        users::remove_own_requests(&mut senders);
+        let flow = |it: &RequestRow| [&it.level, &it.schema, &it.distinguisher].map(String::clone);
+        let of_others = requests.iter().filter(|it| !own.iter().any(|own| own.request == **it));
+        self.flows.add(now, of_others.map(|request| (flow(request), String::new(), request)));
+
         if let Some(totals) = &mut self.totals {
             totals.add(present, &senders);
         }
@@ -332,7 +340,7 @@ impl Monitor {
         self.is_interrupted = false;
 
         let has_metrics = !self.problems.contains_key(&Source::Metrics);
-        let are_rejections_known = has_metrics || !self.can_identify_servers();
+        let are_rejections_known = self.can_count_new_rejections();
         for (name, level) in &mut self.levels {
             let limits = self.metrics.levels.get(name).filter(|_| has_metrics);
             let load = LevelLoad {
@@ -350,6 +358,11 @@ impl Monitor {
     /// time from `/metrics`.
     pub(crate) fn can_identify_servers(&self) -> bool {
         self.metrics.started.is_some()
+    }
+
+    /// Whether new 429s are counted. Once they have come from the metrics, the dumps cannot stand in.
+    pub(crate) fn can_count_new_rejections(&self) -> bool {
+        !self.problems.contains_key(&Source::Metrics) || !self.can_identify_servers()
     }
 
     /// Whether the count of 429s is reliable. Without metrics it comes from the debug dumps. If a

@@ -476,3 +476,82 @@ fn the_heaviest_users_say_if_the_samples_missed_a_level_that_rejects() {
         assert_eq!(text.contains(remark), is_missed, "{seen:?} {rejecting:?}");
     }
 }
+
+#[test]
+fn a_level_that_rejects_has_the_user_listed_who_was_busiest_at_that_time() {
+    let mut monitor = Monitor::new(100);
+    for second in 0..90_u64 {
+        let busy = [["jail", "busy", "list", "/", "pods"]; 9];
+        let in_tight = match second {
+            0..60 => vec![["tight", "steady", "list", "/", "pods"]; 2],
+            60..72 => vec![["tight", "flood", "list", "/", "pods"]; 3],
+            _ => Vec::new(),
+        };
+        let senders = senders(&[&busy[..], &in_tight].concat());
+        let rejected = 10 * (second.clamp(59, 71) - 59);
+        monitor.sample(100 + second, Sample { senders, ..dumps_with_rejections(rejected) });
+    }
+    let users = Vec::from_iter(monitor.heaviest_users(1).into_iter().map(|row| &row.key[0]));
+    assert_eq!(users, ["busy", "flood"]);
+}
+
+#[test]
+fn a_request_that_waits_in_vain_is_not_said_to_be_missed() {
+    let mut senders = senders(&[["tight", "developer", "list", "/", "pods"]]);
+    senders[0].request.is_executing = false;
+    let mut monitor = Monitor::new(100);
+    monitor.sample(100, Sample { senders, ..dumps_with_rejections(0) });
+    monitor.sample(101, dumps_with_rejections(1));
+
+    let text = page_text(&monitor, 101);
+    assert!(text.contains("developer list pods") && !text.contains("too little"), "{text}");
+}
+
+/// A sample whose only request is the one that fetched it, in `level`.
+fn sample_of_own_request(level: &str) -> Sample {
+    let senders = senders(&[[level, "viewer", "get", &format!("{DUMPS}dump_requests"), ""]]);
+    Sample { requests: vec![senders[0].request.clone()], senders, ..dumps_with_rejections(0) }
+}
+
+#[test]
+fn the_pages_own_requests_are_no_flow() {
+    let mut monitor = Monitor::new(100);
+    monitor.sample(100, sample_of_own_request("tight"));
+    assert_eq!(monitor.heaviest_flows(1), []);
+}
+
+#[test]
+fn the_pages_own_requests_are_said_to_wait_while_the_server_is_up() {
+    for (level, alert) in [
+        ("tight", "The page's own requests wait in level tight."),
+        ("exempt", "The cluster is up, but the page's own requests wait."),
+    ] {
+        let mut monitor = Monitor::new(100);
+        monitor.sample(100, sample_of_own_request(level));
+        assert_eq!([101, 102].map(|now| monitor.wants_liveness_check(now)), [false, true]);
+        monitor.confirm_liveness(103);
+        assert_shows(&monitor, 104, alert);
+        assert_shows(&monitor, 107, "The cluster does not respond.");
+    }
+}
+
+#[test]
+fn the_count_of_429s_is_unknown_while_the_metrics_fail() {
+    let mut monitor = Monitor::new(100);
+    monitor.scrape(100, metrics_with_rejections(1.0, &[]));
+    monitor.sample(100, dumps_with_rejections(0));
+    monitor.fail(Source::Metrics, "forbidden".to_owned());
+    monitor.sample(101, dumps_with_rejections(9));
+    assert_shows(&monitor, 101, "429s in 2 s unknown");
+
+    monitor.scrape(101, metrics_with_rejections(1.0, &[("tight", "a", "time-out", 9)]));
+    assert_shows(&monitor, 101, "429s in 2 s 9");
+}
+
+#[test]
+fn a_level_without_seats_gets_an_axis_of_whole_numbers() {
+    let mut monitor = Monitor::new(100);
+    let levels = vec![LevelRow { level: "tight".to_owned(), ..LevelRow::default() }];
+    monitor.sample(100, Sample { levels, ..Sample::default() });
+    assert_shows(&monitor, 100, "Seats in use 0 1 2 ");
+}

@@ -1,44 +1,35 @@
 //! The page's heaviest users, and the levels whose users the samples missed.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
-use apf::dump::SenderRow;
-
-use super::{DUMPS, FlowUsage, Monitor, WINDOW};
-
-/// What the page and `apf top` read besides the dumps.
-const POLLED: [(&str, &str); 4] = [
-    ("get", "/metrics"),
-    ("list", "flowschemas.flowcontrol.apiserver.k8s.io"),
-    ("list", "prioritylevelconfigurations.flowcontrol.apiserver.k8s.io"),
-    ("list", "faults.rehearsal.apiserver.test"),
-];
+use super::{FlowUsage, Monitor, WINDOW};
 
 /// A sample shows who caused the 429s of this many seconds before and after it.
 const NEARBY_SECONDS: u64 = 2;
 /// A level's latest 429s are those of this many seconds, up to its last one.
 const LATEST_SECONDS: u64 = 10;
 
-/// Removes the monitor's own requests. Each dump lists the request for it, and so names its user.
-pub(super) fn remove_own_requests(senders: &mut Vec<SenderRow>) {
-    let for_dumps = senders.extract_if(.., |sender| sender.target.starts_with(DUMPS));
-    let own_users: BTreeSet<_> = for_dumps.map(|sender| sender.user).collect();
-    senders.retain(|SenderRow { user, verb, target, .. }| {
-        !(own_users.contains(user) && POLLED.contains(&(verb.as_str(), target.as_str())))
-    });
+fn seconds_near(second: u64) -> RangeInclusive<u64> {
+    second.saturating_sub(NEARBY_SECONDS)..=second + NEARBY_SECONDS
 }
 
 impl Monitor {
-    /// The `count` busiest pairs of a user and a level, and then the busiest user of each further
-    /// level that rejected requests.
+    /// The `count` busiest pairs of a user and a level, and for each level that rejected requests,
+    /// its busiest user at that time.
     pub(crate) fn heaviest_users(&self, count: usize) -> Vec<FlowUsage<'_, 2>> {
-        let mut levels = BTreeSet::new();
-        let shown = self.users.ranked().into_iter().enumerate().filter(|(rank, usage)| {
-            let [_, level] = usage.key;
-            let is_first_of_level = levels.insert(level);
-            *rank < count || (is_first_of_level && self.rejections.total_of_level(level) > 0)
-        });
+        let causes = self.levels.keys().filter_map(|name| self.busiest_user_near_rejections(name));
+        let causes: BTreeSet<_> = causes.collect();
+        let ranked = self.users.ranked().into_iter().enumerate();
+        let shown = ranked.filter(|(rank, usage)| *rank < count || causes.contains(usage.key));
         shown.map(|(_, usage)| usage).collect()
+    }
+
+    fn busiest_user_near_rejections(&self, name: &str) -> Option<&[String; 2]> {
+        let rejections = self.rejections.by_second(name);
+        let seconds: BTreeSet<_> =
+            rejections.flat_map(|(second, _)| seconds_near(second)).collect();
+        self.users.busiest(|second, [_, level]| seconds.contains(&second) && level == name)
     }
 
     /// The levels that rejected requests, and whose load is missing from the heaviest users.
@@ -52,13 +43,15 @@ impl Monitor {
         let rejections = Vec::from_iter(self.rejections.by_second(name));
         let Some(last) = rejections.iter().map(|(second, _)| *second).max() else { return false };
         let loads = self.users.loads(|[_, level]| level == name);
-        if !self.has_seen_holders(name, loads.values().map(|load| load.seats).sum()) {
+        // A sample with a queue shows everyone in a full level, even if that has no seats.
+        let has_seen_queue = loads.values().any(|load| load.waiting > 0);
+        let sightings = loads.values().map(|load| load.seats).sum();
+        if !has_seen_queue && !self.has_seen_holders(name, sightings) {
             return true;
         }
 
         let is_explained = |second: u64| {
-            let mut nearby =
-                loads.range(second.saturating_sub(NEARBY_SECONDS)..=second + NEARBY_SECONDS);
+            let mut nearby = loads.range(seconds_near(second));
             nearby.any(|(_, load)| self.is_busy(name, load.seats, load.waiting))
         };
         [WINDOW, LATEST_SECONDS].into_iter().any(|period| {

@@ -116,6 +116,10 @@ impl ChartMetric {
 /// Picks the top of the y axis: a round number above `value`. Half of it is round too, for the
 /// middle grid line.
 fn axis_maximum(value: f64) -> f64 {
+    // A level without seats gets whole numbers.
+    if value == 0.0 {
+        return 2.0;
+    }
     let value = value.max(0.01);
     let unit = 10_f64.powf(value.log10().floor());
     let round = [1.2, 1.6, 2.0, 3.0, 4.0, 6.0, 8.0, 10.0].into_iter().find(|it| it * unit > value);

@@ -129,10 +129,18 @@ fn render_alerts(monitor: &Monitor, now: u64) -> String {
     });
 
     let silence = monitor.silent_seconds(now).map(|seconds| {
-        notice("The cluster does not respond.", &format!("Nothing was read for {seconds} seconds."))
+        notice(&describe_silence(monitor, now), &format!("Nothing was read for {seconds} seconds."))
     });
 
     silence.into_iter().chain(problems).chain(render_server_change(monitor, now)).collect()
+}
+
+fn describe_silence(monitor: &Monitor, now: u64) -> String {
+    match (monitor.is_server_up(now), monitor.own_level()) {
+        (false, _) => "The cluster does not respond.".to_owned(),
+        (true, Some(level)) => format!("The page's own requests wait in level {}.", escape(level)),
+        (true, None) => "The cluster is up, but the page's own requests wait.".to_owned(),
+    }
 }
 
 fn render_server_change(monitor: &Monitor, now: u64) -> Option<String> {
@@ -194,7 +202,7 @@ fn format_longest_wait(monitor: &Monitor, seconds: f64) -> String {
 }
 
 fn format_rejection_count(monitor: &Monitor, count: u64) -> String {
-    match monitor.has_reliable_rejection_counts() {
+    match monitor.has_reliable_rejection_counts() && monitor.can_count_new_rejections() {
         true => count.to_string(),
         false => "unknown".to_owned(),
     }

@@ -68,7 +68,8 @@ pub(super) fn render_servers(monitor: &Monitor) -> String {
 }
 
 pub(super) fn render_flows(monitor: &Monitor) -> String {
-    if monitor.is_sampled_from_metrics {
+    let flows = monitor.heaviest_flows(FLOWS);
+    if flows.is_empty() || monitor.is_sampled_from_metrics {
         return String::new();
     }
     format!(
@@ -77,11 +78,7 @@ pub(super) fn render_flows(monitor: &Monitor) -> String {
          <tr><th>User or namespace</th><th>FlowSchema</th><th>Level</th><th>Seats</th><th>Waiting</th>\
          <th>Seats</th><th>Waiting</th><th>Its queues</th></tr></thead><tbody>{}</tbody></table></section>",
         format_history_length(monitor),
-        monitor
-            .heaviest_flows(FLOWS)
-            .iter()
-            .map(|usage| render_flow_row(monitor, usage))
-            .collect::<String>(),
+        flows.iter().map(|usage| render_flow_row(monitor, usage)).collect::<String>(),
     )
 }
 
