@@ -65,7 +65,7 @@ fn an_error_names_its_cause_but_no_value() {
         (POD, "{name: c, image: amqp://u:xV,V@b, ports: [{name: amqp://u:xV,V@b}]}", "<hidden>"),
         (MAP, "metadata: {name: a, labels: {a: amqp://u:xV,V@b}}", "a valid label must be"),
         (MAP, "metadata: {name: a, finalizers: [amqp://u:V,V@b]}", "metadata.finalizers"),
-        (MAP, "metadata: {name: amqp://u:xV,V@b}", "may not contain '/'"),
+        (MAP, "metadata: {name: amqp://u:xV,V@b}", "metadata.name: FieldValueInvalid"),
         (
             POD,
             "{name: c, args: [http://0:x, c, a@b], ports: [{name: c_}]}",
