@@ -9,31 +9,10 @@ use axum::response::Response;
 use registry::failure_log::{FailureLog, LoggedRequest};
 
 use crate::connections::ConnectionInfo;
-use crate::serving::request::{ReceivedRequest, RequestContext, Warning};
+use crate::serving::request::{ReceivedRequest, RequestContext};
 use crate::serving::response::{RequestFailure, failure_of};
 use crate::serving::server::Server;
 use crate::serving::target::Target;
-
-/// What went wrong in a request of `--load`, which prints that itself. The encoded response would
-/// lack the wording for the log.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct LoaderFindings {
-    pub(crate) warnings: Vec<Warning>,
-    pub(crate) refusal: Option<Status>,
-}
-
-impl LoaderFindings {
-    /// Reads a response that is not yet encoded.
-    pub(super) fn of(record: &RequestContext, response: &Response) -> Self {
-        let refusal = match failure_of(response) {
-            Some(RequestFailure::Status(status) | RequestFailure::Forbidden(status)) => {
-                Some(Status::clone(status))
-            }
-            _ => None,
-        };
-        Self { warnings: record.whole_warnings(), refusal }
-    }
-}
 
 /// Logs what goes wrong in one request.
 pub(super) struct FailureReporter<'a> {

@@ -44,7 +44,6 @@ use self::completion::{ClientDisconnectGuard, complete, may_exceed_send_buffer};
 use self::deadline::set_deadline;
 use self::dispatch::dispatch;
 use self::failures::FailureReporter;
-pub(crate) use self::failures::LoaderFindings;
 use self::impersonation::apply_impersonation;
 use crate::connections::{AbortResponse, ConnectionInfo, IncomingBody, RequestHandler};
 use crate::identity::access::PoolFull;
@@ -120,8 +119,10 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     if let (Some(failures), Ok(response)) = (failures, &outcome) {
         failures.report(&record, response);
     }
-    let findings = outcome.as_ref().ok().filter(|_| is_loader);
-    let findings = findings.map(|response| Arc::new(LoaderFindings::of(&record, response)));
+    // The loader may print the log's wording, which the encoded response lacks.
+    let for_loader = outcome.as_ref().ok().filter(|_| is_loader).map(|response| {
+        (Arc::clone(&record), response.extensions().get::<Arc<RequestFailure>>().cloned())
+    });
 
     // Encoding a large response must not block the connection's thread. So the encoding is declared
     // as CPU-heavy work, and queues for a time slice.
@@ -143,8 +144,9 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     {
         response = response.map(|body| server.draining.send(body, running));
     }
-    if let Some(findings) = findings {
-        response.extensions_mut().insert(findings);
+    if let Some((record, failure)) = for_loader {
+        response.extensions_mut().insert(record);
+        response.extensions_mut().insert(failure);
     }
     if let Some(log) = log {
         log.write(&record, &response);

@@ -33,7 +33,7 @@ use codec::accept::{Accepted, Offer, negotiate};
 use authorization::AuthorizationProof;
 pub(crate) use authorization::NotAuthorized;
 pub(crate) use body::{RequestBody, read_body};
-pub(crate) use record::{RequestContext, Warning};
+pub(crate) use record::RequestContext;
 pub(crate) use spare::ReplayableRequest;
 
 use https::header_text;

@@ -3,17 +3,16 @@
 
 use std::sync::Arc;
 
-use api::json::Fields as _;
 use api::loggable::{self, HIDDEN_MESSAGE, may_hold_password};
-use api::status::Status;
+use api::quote::go_quote;
 use bytes::Bytes;
 use http::Response;
 use registry::catalog::Catalog;
 
 use super::apply::ManifestAction;
 use super::{Manifest, ManifestFault};
-use crate::serving::filters::LoaderFindings;
-use crate::serving::request::Warning;
+use crate::serving::request::RequestContext;
+use crate::serving::response::RequestFailure;
 
 /// The server's response to the request for a manifest.
 pub(super) struct LoadResponse(pub(super) Response<Bytes>);
@@ -26,13 +25,14 @@ impl LoadResponse {
         manifest: &Manifest,
         action: ManifestAction,
     ) -> Result<Bytes, ManifestFault> {
-        let (mut head, body) = self.0.into_parts();
-        let findings = head.extensions.remove::<Arc<LoaderFindings>>().unwrap_or_default();
-        if action == ManifestAction::Write {
-            for Warning { text, loggable } in &findings.warnings {
-                let loggable = loggable.as_deref().unwrap_or(HIDDEN_MESSAGE);
-                let shown = if may_hold_password(text) { loggable } else { text };
-                tracing::warn!("{}: {}", manifest.location, api::quote::go_quote(shown));
+        let (head, body) = self.0.into_parts();
+        if action == ManifestAction::Write
+            && let Some(record) = head.extensions.get::<Arc<RequestContext>>()
+        {
+            for warning in record.whole_warnings() {
+                let loggable = warning.loggable.as_deref().unwrap_or(HIDDEN_MESSAGE);
+                let shown = if may_hold_password(&warning.text) { loggable } else { &warning.text };
+                tracing::warn!("{}: {}", manifest.location, go_quote(shown));
             }
         }
         if head.status.is_success() {
@@ -40,20 +40,27 @@ impl LoadResponse {
         }
 
         let code = head.status.as_u16();
-        let is_about_fields = matches!(code, 400 | 422 | 500);
-        let message = secret_fault(manifest)
-            .or_else(|| is_about_fields.then(|| decoding_fault(catalog, manifest)).flatten())
-            .unwrap_or_else(|| match &findings.refusal {
-                Some(status) => printable(status),
-                None => printable(&Status::failure(code, None, message_in(&body))),
-            });
+        let secret_faults = kinds::secret_data::faults(&manifest.object.clone().into());
+        let failure = head.extensions.get::<Option<Arc<RequestFailure>>>().cloned().flatten();
+        let message = match failure.as_deref() {
+            _ if let Some(fault) = secret_faults.first() => fault.to_string(),
+            Some(
+                RequestFailure::Status(status)
+                | RequestFailure::Forbidden(status)
+                | RequestFailure::Again { status, .. },
+            ) => {
+                let may_not_decode = matches!(code, 400 | 422 | 500);
+                match may_not_decode.then(|| decoding_fault(catalog, manifest)).flatten() {
+                    Some(fault) => fault,
+                    None if status.has_private_message() => status.loggable_summary(),
+                    None => status.message.clone(),
+                }
+            }
+            // A timeout or an overload, whose message has nothing of the object.
+            _ => head.status.to_string(),
+        };
         Err(ManifestFault::Rejected { code, message })
     }
-}
-
-fn secret_fault(manifest: &Manifest) -> Option<String> {
-    let faults = kinds::secret_data::faults(&manifest.object.clone().into());
-    faults.first().map(ToString::to_string)
 }
 
 /// The field that does not decode, or else the unknown fields.
@@ -67,16 +74,4 @@ fn decoding_fault(catalog: &Catalog, manifest: &Manifest) -> Option<String> {
     };
     let shown = Vec::from_iter(problems.iter().map(|it| loggable::shown_problem(it, object)));
     (!shown.is_empty()).then(|| shown.join(", "))
-}
-
-fn printable(status: &Status) -> String {
-    if status.has_private_message() { status.loggable_summary() } else { status.message.clone() }
-}
-
-/// The message of a response that is no refusal by a handler, such as a timeout.
-fn message_in(body: &[u8]) -> String {
-    match api::json::parse(body).filter(|status| status.has("message")) {
-        Some(status) => status.text("message").to_owned(),
-        None => String::from_utf8_lossy(body).into_owned(),
-    }
 }

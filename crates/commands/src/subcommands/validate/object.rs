@@ -14,7 +14,7 @@ use validation::flowcontrol::{Context, Gates};
 use validation::format::{Unit, dns_label};
 use validation::lifecycle::Silent;
 
-use super::report::{LogWording, Problem};
+use super::report::Problem;
 use super::{releases, values};
 use registry::objects::metadata;
 use registry::resources::Resource;
@@ -79,18 +79,13 @@ pub(in crate::subcommands) fn validate(
 }
 
 fn of_mismatch(field: String, mismatch: &Mismatch, object: &Value) -> Problem {
-    let loggable = LogWording {
-        field: loggable::shown_path(&field, object),
-        message: loggable::expectation(mismatch),
-    };
+    let loggable = (loggable::shown_path(&field, object), loggable::expectation(mismatch));
     Problem { field, loggable: Some(loggable), ..Problem::whole(mismatch.to_string()) }
 }
 
 fn of_cause(Cause { reason, message, field, rule, is_private }: Cause, object: &Value) -> Problem {
-    let loggable = is_private.then(|| LogWording {
-        field: loggable::shown_path(&field, object),
-        message: loggable::reason_and_rule(&reason, &rule),
-    });
+    let loggable = is_private
+        .then(|| (loggable::shown_path(&field, object), loggable::reason_and_rule(&reason, &rule)));
     Problem { reason, field, loggable, ..Problem::whole(message) }
 }
 

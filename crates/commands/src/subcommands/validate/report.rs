@@ -81,16 +81,9 @@ pub(in crate::subcommands) struct Problem {
     /// The path that decides `line`, if `field` must not show all of it.
     #[serde(skip)]
     pub(super) hidden_path: Option<String>,
-    /// What is printed in place of `field` and `message`, if those may quote too much.
+    /// `field` and `message` in the words of the server's log, if they may quote too much.
     #[serde(skip)]
-    pub(super) loggable: Option<LogWording>,
-}
-
-/// A problem in the words of the server's log, which quote no value.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct LogWording {
-    pub(super) field: String,
-    pub(super) message: String,
+    pub(super) loggable: Option<(String, String)>,
 }
 
 impl From<SecretDataFault> for Problem {
@@ -117,14 +110,13 @@ impl Problem {
 
     /// A problem that only its message locates. The message is printed as `loggable`.
     pub(super) fn printed_as(message: String, loggable: String) -> Self {
-        let loggable = Some(LogWording { field: String::new(), message: loggable });
-        Self { loggable, ..Self::whole(message) }
+        Self { loggable: Some((String::new(), loggable)), ..Self::whole(message) }
     }
 
     /// Chooses the wording to print. This comes last, because the server's wording tells problems
     /// apart, and finds their lines.
     pub(super) fn choose_wording(&mut self) {
-        if let Some(LogWording { field, message }) = self.loggable.take() {
+        if let Some((field, message)) = self.loggable.take() {
             self.field = field;
             self.message = message;
         } else if may_hold_password(&self.message) {
