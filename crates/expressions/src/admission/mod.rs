@@ -51,9 +51,9 @@ impl ExpectedType {
             | (Self::Bool, Type::Bool)
             | (Self::Text, Type::Text(_))
             | (Self::TextOrNull, Type::Text(_) | Type::Null) => true,
-            (Self::Object, Type::Made(name)) => &**name == OBJECT,
+            (Self::Object, Type::ObjectLiteral(name)) => &**name == OBJECT,
             (Self::Operations, Type::List(list)) => {
-                matches!(&list.item, Type::Made(name) if &**name == JSON_PATCH)
+                matches!(&list.item, Type::ObjectLiteral(name) if &**name == JSON_PATCH)
             }
             _ => false,
         }

@@ -7,7 +7,7 @@ use serde_json::{Map, Value as Json};
 use super::frame::PolicyFrame;
 use super::{CostBudget, ExpectedType, Expression, POLICY_COST_MAX, Part, Subject};
 use crate::cel::Value;
-use crate::cel::{Dialect, misplaced};
+use crate::cel::{Dialect, misplaced_type_names};
 
 /// The compiled `spec` of a MutatingAdmissionPolicy.
 #[derive(Debug)]
@@ -130,7 +130,7 @@ fn apply_configuration(value: &Value<'_>) -> Result<Map<String, Json>, String> {
 }
 
 fn check_type_names(value: &Value<'_>) -> Result<(), String> {
-    match misplaced(value) {
+    match misplaced_type_names(value) {
         problems if problems.is_empty() => Ok(()),
         problems => Err(format!("type mismatch: {}", problems.join("\n"))),
     }
@@ -143,14 +143,14 @@ fn operations(value: &Value<'_>) -> Result<Json, String> {
 }
 
 fn operation(value: &Value<'_>) -> Result<Json, String> {
-    let Value::Made(made) = value else {
+    let Value::ObjectLiteral(literal) = value else {
         return Err(
             "type mismatch: JSONPatchType.expression should evaluate to array of JSONPatch"
                 .to_owned(),
         );
     };
 
-    let text = |name: &str| match made.field(name) {
+    let text = |name: &str| match literal.field(name) {
         Some(Value::Text(text)) => text.to_string(),
         _ => String::new(),
     };
@@ -163,7 +163,7 @@ fn operation(value: &Value<'_>) -> Result<Json, String> {
         operation.insert("from".to_owned(), from.into());
     }
 
-    if let Some(value) = made.field("value") {
+    if let Some(value) = literal.field("value") {
         check_type_names(&value)?;
         let json = value.to_json().map_err(|why| {
             format!(

@@ -95,9 +95,11 @@ fn declared_type(ty: &Type) -> Type {
     match ty {
         Type::List(list) => Type::list(declared_type(&list.item), list.max),
         Type::Map(map) => Type::map(declared_type(&map.key), declared_type(&map.value), map.max),
-        Type::Object(_) | Type::Optional(_) | Type::Opaque(_) | Type::Made(_) | Type::Type(_) => {
-            Type::anything()
-        }
+        Type::Object(_)
+        | Type::Optional(_)
+        | Type::Opaque(_)
+        | Type::ObjectLiteral(_)
+        | Type::Type(_) => Type::anything(),
         plain => plain.clone(),
     }
 }

@@ -15,14 +15,15 @@ use features::{Change, Release};
 
 use super::Variable;
 use super::cost::{self, UNKNOWN};
+use super::dialect::Dialect;
 use super::expr::{Access, Checked, Expr, both, conditional, constant};
 use super::functions::{
     is_url_with_one_port, lenient_or, lenient_or_value, strict_range, url_with_one_port,
     validate_with_one_port,
 };
 use super::literals::{self, CommonItemType};
-use super::made::{self, Dialect};
 use super::names;
+use super::object_literal;
 use super::origin::Origin;
 use super::signature::{self, Native, Overload};
 use super::sizes::sized;
@@ -167,7 +168,7 @@ impl<'p> Checker<'p> {
             Parsed::List(list) => self.list(list),
             Parsed::Map(map) => self.map(map),
             Parsed::Comprehension(fold) => self.comprehension(parsed.id, fold),
-            Parsed::Struct(made) => self.made(parsed.id, made),
+            Parsed::Struct(literal) => self.check_object_literal(parsed.id, literal),
             Parsed::Unspecified => self.fail(parsed.id, "unsupported expression"),
         }?;
         Some(Checked { ty: self.with_schema_size(parsed, checked.ty), ..checked })
@@ -264,7 +265,9 @@ impl<'p> Checker<'p> {
                 }
             }
             Type::Map(map) => Some(map.value.clone()),
-            Type::Made(name) => Some(made::field_type(name, field).unwrap_or_else(Type::anything)),
+            Type::ObjectLiteral(name) => {
+                Some(object_literal::field_type(name, field).unwrap_or_else(Type::anything))
+            }
             open if open.is_open() => Some(Type::anything()),
             Type::Opaque(name) if name.starts_with(types::KUBERNETES) => {
                 return self.fail(id, format!("unexpected failed resolution of '{name}'"));

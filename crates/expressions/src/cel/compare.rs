@@ -38,7 +38,7 @@ impl Value<'_> {
             (Value::Ip(left), Value::Ip(right)) => left == right,
             (Value::Cidr(left, bits), Value::Cidr(right, other)) => left == right && bits == other,
             (Value::Format(left), Value::Format(right)) => left == right,
-            (Value::Made(left), Value::Made(right)) => left.equals(right),
+            (Value::ObjectLiteral(left), Value::ObjectLiteral(right)) => left.equals(right),
             (
                 Value::Int(_) | Value::Uint(_) | Value::Double(_),
                 Value::Int(_) | Value::Uint(_) | Value::Double(_),

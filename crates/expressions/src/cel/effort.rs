@@ -70,7 +70,7 @@ pub(super) fn copy_deep(value: &Value<'_>) -> Result<(), EvalError> {
         Value::Map(entries) => {
             entries.iter().flat_map(|(key, value)| [key, value]).try_for_each(copy_deep)
         }
-        Value::Made(made) => made.fields.values().try_for_each(copy_deep),
+        Value::ObjectLiteral(literal) => literal.fields.values().try_for_each(copy_deep),
         Value::Optional(Some(inner)) => copy_deep(inner),
         _ => Ok(()),
     }

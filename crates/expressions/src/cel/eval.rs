@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::cost::{self, CostModel};
 use super::effort::{self, StepAllowance};
 use super::expr::{Access, Expr, Fold, Quantifier};
-use super::made;
+use super::object_literal;
 use super::signature::Native;
 use super::value::Value;
 
@@ -140,13 +140,13 @@ impl<'v> Evaluator<'v> {
                 self.gather_map(fold, filter.as_deref(), *whole)
             }
             Expr::Sort(fold) => self.sort(fold),
-            Expr::Make(type_name, fields) => {
+            Expr::ObjectLiteral(type_name, fields) => {
                 self.spend(cost::OBJECT)?;
                 let mut values = Vec::with_capacity(fields.len());
                 for (name, value, is_optional) in fields {
                     values.push((Arc::clone(name), self.value(value)?, *is_optional));
                 }
-                made::made(type_name, values)
+                object_literal::build(type_name, values)
             }
             Expr::Bind(parts) => {
                 let value = self.value(&parts.0)?;
@@ -208,9 +208,9 @@ impl<'v> Evaluator<'v> {
             (Access::Get, found) if was_optional => Ok(Value::Optional(found.map(Arc::new))),
             (Access::Get, Some(value)) => Ok(value),
             (Access::Get, None) => {
-                if let Value::Made(made) = &operand
+                if let Value::ObjectLiteral(literal) = &operand
                     && let Value::Text(name) = name
-                    && let Some(value) = made.default_of(name)
+                    && let Some(value) = literal.default_of(name)
                 {
                     return Ok(value);
                 }

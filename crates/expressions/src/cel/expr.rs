@@ -33,7 +33,7 @@ pub(super) enum Expr {
     /// `sortBy`.
     Sort(Box<Fold>),
     /// An object literal: the type name and the fields; the flag marks optional fields.
-    Make(Arc<str>, Vec<(Arc<str>, Self, bool)>),
+    ObjectLiteral(Arc<str>, Vec<(Arc<str>, Self, bool)>),
     /// `optMap`, or `optFlatMap` if the flag is set.
     IfPresent(Box<(Self, Self)>, bool),
     /// `cel.bind`: a value, and the expression that has it as a variable.

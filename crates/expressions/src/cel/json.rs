@@ -52,9 +52,9 @@ impl Value<'_> {
             Self::JsonMap(members, _) | Self::TokenMap(members, _) | Self::Object(members, _) => {
                 Json::Object((*members).clone())
             }
-            Self::Made(made) => {
+            Self::ObjectLiteral(literal) => {
                 let mut members = Map::new();
-                for (name, value) in &made.fields {
+                for (name, value) in &literal.fields {
                     let value = value.to_json();
                     let value =
                         value.map_err(|why| format!("fail to convert field {name:?}: {why}"))?;

@@ -44,7 +44,7 @@ pub enum Type {
     /// JWT claim, which matches every type.
     Opaque(&'static str),
     /// The named type of an object literal.
-    Made(Arc<str>),
+    ObjectLiteral(Arc<str>),
     /// A type parameter; only in signatures.
     Param(usize),
     /// The type of an expression whose error is already reported. It matches every type.
@@ -223,7 +223,7 @@ impl Type {
                     || (asked.name == given.name && asked.fields.keys().eq(given.fields.keys()))
             }
             (Self::Opaque(asked), Self::Opaque(given)) => asked == given,
-            (Self::Made(asked), Self::Made(given)) => asked == given,
+            (Self::ObjectLiteral(asked), Self::ObjectLiteral(given)) => asked == given,
             (asked, Self::Null) if asked.may_be_null() => true,
             (Self::Null, given) if given.may_be_null() => true,
             (asked, given) => std::mem::discriminant(asked) == std::mem::discriminant(given),
@@ -284,7 +284,7 @@ impl Type {
                 | Self::Timestamp
                 | Self::Optional(_)
                 | Self::Opaque(_)
-                | Self::Made(_)
+                | Self::ObjectLiteral(_)
         )
     }
 
@@ -393,7 +393,7 @@ impl fmt::Display for Type {
             Self::Object(object) => f.write_str(&object.name),
             Self::Optional(inner) => write!(f, "optional_type({inner})"),
             Self::Opaque(name) => f.write_str(name),
-            Self::Made(name) => f.write_str(name),
+            Self::ObjectLiteral(name) => f.write_str(name),
             Self::Error => f.write_str("!error!"),
             Self::Param(index) => write!(f, "{}", ['A', 'B', 'C'].get(*index).unwrap_or(&'?')),
         }

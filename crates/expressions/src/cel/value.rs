@@ -14,8 +14,8 @@ use super::bytes;
 use super::effort;
 use super::eval::EvalError;
 use super::functions::Semver;
-use super::made::Made;
 use super::moment::Moment;
+use super::object_literal::ObjectLiteral;
 use super::quantity::HeldQuantity;
 use super::token::Level;
 use super::types::{DynValues, ListType, MapType, ObjectType, Type, escaped, unescaped};
@@ -74,7 +74,7 @@ pub enum Value<'v> {
     /// A named string format.
     Format(&'static str),
     /// The value of an object literal.
-    Made(Arc<Made<'v>>),
+    ObjectLiteral(Arc<ObjectLiteral<'v>>),
     /// The authorizer, or a step of an authorization check.
     Question(Question<'v>),
     /// The `variables` of an admission policy.
@@ -224,7 +224,7 @@ impl<'v> Value<'v> {
             Self::List(items) => items.len(),
             Self::JsonList(items, _) | Self::TokenList(items) => items.len(),
             Self::Map(entries) => entries.len(),
-            Self::Made(made) => made.fields.len(),
+            Self::ObjectLiteral(literal) => literal.fields.len(),
             Self::JsonMap(members, _) | Self::TokenMap(members, _) | Self::Object(members, _) => {
                 members.len()
             }
@@ -248,7 +248,7 @@ impl<'v> Value<'v> {
             Self::Type(_) => "type",
             Self::List(_) | Self::JsonList(..) | Self::TokenList(_) => "list",
             Self::Map(_) | Self::JsonMap(..) | Self::TokenMap(..) => "map",
-            Self::Object(..) | Self::Made(_) | Self::Computed(_) => "object",
+            Self::Object(..) | Self::ObjectLiteral(_) | Self::Computed(_) => "object",
             Self::Optional(_) => "optional_type",
             Self::Quantity(_) => super::types::QUANTITY,
             Self::Semver(_) => super::types::SEMVER,
@@ -283,7 +283,7 @@ impl<'v> Value<'v> {
                 let json = members.get(&field.json_name).filter(|json| !json.is_null());
                 json.map(|json| Self::of_json(json, &field.value_type)).transpose()
             }
-            (Self::Made(made), Value::Text(name)) => Ok(made.field(name)),
+            (Self::ObjectLiteral(literal), Value::Text(name)) => Ok(literal.field(name)),
             (Self::Computed(computed), Value::Text(name)) => {
                 // kube-apiserver unescapes the name, although variables are declared unescaped.
                 let value = unescaped(name).and_then(|name| computed.get(&*name).cloned());

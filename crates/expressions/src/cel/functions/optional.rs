@@ -33,7 +33,7 @@ fn is_zero(value: &Value<'_>) -> bool {
         | Value::JsonMap(..)
         | Value::TokenMap(_, Level::Variable)
         | Value::Object(..)
-        | Value::Made(_) => value.size() == 0,
+        | Value::ObjectLiteral(_) => value.size() == 0,
         _ => false,
     }
 }

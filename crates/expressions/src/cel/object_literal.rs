@@ -8,6 +8,7 @@ use ::cel::common::ast::{EntryExpr, StructExpr, StructFieldExpr};
 
 use super::check::Checker;
 use super::cost::{self, UNKNOWN};
+use super::dialect::Dialect;
 use super::eval::EvalError;
 use super::expr::{Checked, Expr};
 use super::types::Type;
@@ -18,26 +19,15 @@ pub(crate) const OBJECT: &str = "Object";
 /// The type of one operation of a JSON patch.
 pub(crate) const JSON_PATCH: &str = "JSONPatch";
 
-/// What an expression may use beyond the common language.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Dialect {
-    /// Nothing.
-    Plain,
-    /// The literals `Object` and `JSONPatch`, for mutating admission policies.
-    Mutations,
-    /// The macro `cel.bind`, for DRA device selectors.
-    DeviceSelector,
-}
-
 /// The value of an object literal.
 #[derive(Debug)]
-pub struct Made<'v> {
+pub struct ObjectLiteral<'v> {
     pub(super) type_name: Arc<str>,
     pub(super) fields: BTreeMap<Arc<str>, Value<'v>>,
 }
 
-impl<'v> Made<'v> {
-    pub(super) fn equals(&self, other: &Made<'_>) -> bool {
+impl<'v> ObjectLiteral<'v> {
+    pub(super) fn equals(&self, other: &ObjectLiteral<'_>) -> bool {
         self.type_name == other.type_name
             && self.fields.len() == other.fields.len()
             && self.fields.iter().all(|(name, value)| {
@@ -68,21 +58,25 @@ pub(super) fn field_type(type_name: &str, field: &str) -> Option<Type> {
 }
 
 impl Checker<'_> {
-    pub(super) fn made(&mut self, id: u64, made: &StructExpr) -> Option<Checked> {
+    pub(super) fn check_object_literal(
+        &mut self,
+        id: u64,
+        literal: &StructExpr,
+    ) -> Option<Checked> {
         // A leading dot marks a fully qualified name.
-        let name = made.type_name.strip_prefix('.').unwrap_or(&made.type_name);
-        if self.dialect != Dialect::Mutations || !is_made(name) {
-            return self.undeclared(id, &made.type_name);
+        let name = literal.type_name.strip_prefix('.').unwrap_or(&literal.type_name);
+        if self.dialect != Dialect::Mutations || !is_literal_type(name) {
+            return self.undeclared(id, &literal.type_name);
         }
 
         let mut fields = Vec::new();
         let mut cost = cost::OBJECT;
         let mut failed = false;
-        for entry in &made.entries {
+        for entry in &literal.entries {
             let EntryExpr::StructField(field) = &entry.expr else {
                 return self.fail(entry.id, "unsupported expression");
             };
-            match self.made_field(entry.id, name, field) {
+            match self.check_literal_field(entry.id, name, field) {
                 Some(value) => {
                     cost = cost.saturating_add(value.cost);
                     fields.push((field.field.as_str().into(), value.expr, field.optional));
@@ -92,17 +86,22 @@ impl Checker<'_> {
         }
 
         let type_name: Arc<str> = name.into();
-        let expr = Expr::Make(Arc::clone(&type_name), fields);
-        (!failed).then_some(Checked { expr, ty: Type::Made(type_name), cost })
+        let expr = Expr::ObjectLiteral(Arc::clone(&type_name), fields);
+        (!failed).then_some(Checked { expr, ty: Type::ObjectLiteral(type_name), cost })
     }
 
-    fn made_field(&mut self, id: u64, made: &str, field: &StructFieldExpr) -> Option<Checked> {
+    fn check_literal_field(
+        &mut self,
+        id: u64,
+        type_name: &str,
+        field: &StructFieldExpr,
+    ) -> Option<Checked> {
         let value = self.check(&field.value)?;
         let given = match field.optional {
             true => self.unwrapped(field.value.id, value.ty.clone()),
             false => value.ty.clone(),
         };
-        let wanted = field_type(made, &field.field);
+        let wanted = field_type(type_name, &field.field);
         if wanted.as_ref().is_some_and(|wanted| wanted.accepts(&given, &mut [])) {
             return Some(value);
         }
@@ -115,13 +114,13 @@ impl Checker<'_> {
     }
 }
 
-fn is_made(name: &str) -> bool {
+fn is_literal_type(name: &str) -> bool {
     let of_object = name.strip_prefix(OBJECT);
     name == JSON_PATCH || of_object.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
 /// Builds an object. Optional fields without a value are left unset.
-pub(super) fn made<'v>(
+pub(super) fn build<'v>(
     type_name: &Arc<str>,
     fields: Vec<(Arc<str>, Value<'v>, bool)>,
 ) -> Result<Value<'v>, EvalError> {
@@ -138,40 +137,43 @@ pub(super) fn made<'v>(
             (_, true) => return Err(EvalError::NoSuchOverload),
         }
     }
-    Ok(Value::Made(Arc::new(Made { type_name: Arc::clone(type_name), fields: present })))
+    Ok(Value::ObjectLiteral(Arc::new(ObjectLiteral {
+        type_name: Arc::clone(type_name),
+        fields: present,
+    })))
 }
 
 /// An error for each nested object whose type name does not match its field path.
-pub(crate) fn misplaced(value: &Value<'_>) -> Vec<String> {
+pub(crate) fn misplaced_type_names(value: &Value<'_>) -> Vec<String> {
     let mut problems = Vec::new();
-    if let Value::Made(made) = value {
-        collect_misplaced(value, &made.type_name, &mut problems);
+    if let Value::ObjectLiteral(literal) = value {
+        collect_misplaced_type_names(value, &literal.type_name, &mut problems);
     }
     problems
 }
 
-fn collect_misplaced(value: &Value<'_>, place: &str, problems: &mut Vec<String>) {
+fn collect_misplaced_type_names(value: &Value<'_>, path: &str, problems: &mut Vec<String>) {
     match value {
-        Value::Made(made) => {
-            if &*made.type_name != place {
+        Value::ObjectLiteral(literal) => {
+            if &*literal.type_name != path {
                 problems.push(format!(
-                    "unexpected type name {:?}, expected {place:?}, which matches field name path \
+                    "unexpected type name {:?}, expected {path:?}, which matches field name path \
                      from root Object type",
-                    made.type_name
+                    literal.type_name
                 ));
             }
-            for (name, value) in &made.fields {
-                collect_misplaced(value, &format!("{place}.{name}"), problems);
+            for (name, value) in &literal.fields {
+                collect_misplaced_type_names(value, &format!("{path}.{name}"), problems);
             }
         }
         Value::List(items) => {
             for item in items.iter() {
-                collect_misplaced(item, place, problems);
+                collect_misplaced_type_names(item, path, problems);
             }
         }
         Value::Map(entries) => {
             for (_, value) in entries.iter() {
-                collect_misplaced(value, place, problems);
+                collect_misplaced_type_names(value, path, problems);
             }
         }
         _ => {}
