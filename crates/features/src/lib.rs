@@ -2,8 +2,8 @@
 //!
 //! The module `table` holds the data. [`Features`] is built once from the flags and passed to the
 //! code that needs it. A [`Release`] cannot be compared with `<` or `>`, so other code usually asks
-//! for a named [`Gate`] or [`Change`]. Code that needs a version number calls `Release::includes`
-//! or `Release::cap`.
+//! for a named [`Gate`] or [`Change`]. A table outside this crate names its versions with
+//! [`Release::v1`], and a version that comes from data goes to [`Release::includes`].
 
 mod field;
 mod flag;

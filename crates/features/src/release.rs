@@ -9,7 +9,7 @@ use crate::table::RELEASES;
 /// A minor version of Kubernetes that can be served. It is displayed as `1.34`.
 ///
 /// Releases cannot be compared with `<` or `>`. That encourages making each difference between them
-/// a named row in this crate's tables:
+/// a row in a table:
 ///
 /// ```compile_fail,E0369
 /// let _ = features::Release::LATEST > features::Release::LATEST;
@@ -32,6 +32,17 @@ impl Release {
     /// The newest release, which need not be [`Self::default`].
     pub const LATEST: Self = Self(RELEASES[RELEASES.len() - 1].0);
 
+    /// Kubernetes 1.`minor`, for a row of a table.
+    ///
+    /// # Panics
+    ///
+    /// If that version is not served. In a constant, that is a compile error.
+    #[must_use]
+    pub const fn v1(minor: u8) -> Self {
+        assert!(Self::OLDEST.0 <= minor && minor <= Self::LATEST.0, "this version is not served");
+        Self(minor)
+    }
+
     /// All releases, oldest first.
     pub fn all() -> impl DoubleEndedIterator<Item = Self> {
         RELEASES.iter().map(|(minor, _)| Self(*minor))
@@ -46,6 +57,13 @@ impl Release {
     #[must_use]
     pub fn has(self, change: Change) -> bool {
         self.0 >= change.since()
+    }
+
+    /// Whether this release is `first` or newer. It is meant for the rows of a table. A single
+    /// difference gets a name, and [`Self::has`].
+    #[must_use]
+    pub fn is_at_least(self, first: Self) -> bool {
+        self.0 >= first.0
     }
 
     /// Whether this release is `version` or newer. It is meant for versions that come from data,

@@ -27,30 +27,30 @@ const TYPE: PreviousMetricDefinition = Labels(&["operation", "type"]);
 
 /// Each entry has a Kubernetes version, a metric that it changed, and the metric's former form. The
 /// latest version comes first.
-const CHANGES: &[(&str, &str, PreviousMetricDefinition)] = &[
-    ("1.38", "apiserver_admission_webhook_fail_open_total", Absent),
-    ("1.38", "apiserver_admission_webhook_rejection_total", Absent),
-    ("1.37", "apiserver_watch_events_sizes", Alpha),
-    ("1.37", "apiserver_watch_events_total", Alpha),
+const CHANGES: &[(Release, &str, PreviousMetricDefinition)] = &[
+    (Release::v1(38), "apiserver_admission_webhook_fail_open_total", Absent),
+    (Release::v1(38), "apiserver_admission_webhook_rejection_total", Absent),
+    (Release::v1(37), "apiserver_watch_events_sizes", Alpha),
+    (Release::v1(37), "apiserver_watch_events_total", Alpha),
     (
-        "1.37",
+        Release::v1(37),
         "apiserver_watch_list_duration_seconds",
         Bounds(&[
             0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 2.0, 4.0, 6.0, 8.0, 10.0, 15.0, 20.0, 30.0, 45.0,
             60.0,
         ]),
     ),
-    ("1.37", "apiserver_webhooks_x509_insecure_sha1_total", Alpha),
-    ("1.37", "apiserver_webhooks_x509_missing_san_total", Alpha),
-    ("1.37", "serviceaccount_legacy_tokens_total", Alpha),
-    ("1.37", "serviceaccount_stale_tokens_total", Alpha),
-    ("1.37", "serviceaccount_valid_tokens_total", Alpha),
-    ("1.36", "apiserver_storage_events_received_total", Alpha),
-    ("1.36", "apiserver_watch_list_duration_seconds", Alpha),
-    ("1.36", "apiserver_websocket_streaming_requests_total", Absent),
-    ("1.36", "kubernetes_build_info", Alpha),
+    (Release::v1(37), "apiserver_webhooks_x509_insecure_sha1_total", Alpha),
+    (Release::v1(37), "apiserver_webhooks_x509_missing_san_total", Alpha),
+    (Release::v1(37), "serviceaccount_legacy_tokens_total", Alpha),
+    (Release::v1(37), "serviceaccount_stale_tokens_total", Alpha),
+    (Release::v1(37), "serviceaccount_valid_tokens_total", Alpha),
+    (Release::v1(36), "apiserver_storage_events_received_total", Alpha),
+    (Release::v1(36), "apiserver_watch_list_duration_seconds", Alpha),
+    (Release::v1(36), "apiserver_websocket_streaming_requests_total", Absent),
+    (Release::v1(36), "kubernetes_build_info", Alpha),
     (
-        "1.35",
+        Release::v1(35),
         LEGACY_OBJECTS,
         Help(
             "[DEPRECATED, consider using apiserver_resource_objects instead] Number of stored \
@@ -58,51 +58,55 @@ const CHANGES: &[(&str, &str, PreviousMetricDefinition)] = &[
              value will be -1.",
         ),
     ),
-    ("1.35", "apiserver_validation_declarative_validation_panics_total", Absent),
-    ("1.35", "apiserver_validation_declarative_validation_parity_discrepancies_total", Absent),
-    ("1.35", "apiserver_validation_duplicate_validation_error_total", Absent),
+    (Release::v1(35), "apiserver_validation_declarative_validation_panics_total", Absent),
     (
-        "1.34",
+        Release::v1(35),
+        "apiserver_validation_declarative_validation_parity_discrepancies_total",
+        Absent,
+    ),
+    (Release::v1(35), "apiserver_validation_duplicate_validation_error_total", Absent),
+    (
+        Release::v1(34),
         "apiserver_authentication_config_controller_automatic_reload_last_timestamp_seconds",
         Alpha,
     ),
-    ("1.34", "apiserver_authentication_config_controller_automatic_reloads_total", Alpha),
-    ("1.34", "apiserver_flowcontrol_work_estimated_seats", Bounds(&[1.0, 2.0, 4.0, 10.0])),
-    ("1.34", "apiserver_init_events_total", RESOURCE),
-    ("1.34", "apiserver_mutating_admission_policy_check_duration_seconds", Absent),
-    ("1.34", "apiserver_mutating_admission_policy_check_total", Absent),
-    ("1.34", "apiserver_request_body_size_bytes", Labels(&["resource", "verb"])),
-    ("1.34", "apiserver_resource_objects", Absent),
-    ("1.34", "apiserver_resource_size_estimate_bytes", Absent),
-    ("1.34", "apiserver_storage_events_received_total", RESOURCE),
-    ("1.34", "apiserver_terminated_watchers_total", RESOURCE),
+    (Release::v1(34), "apiserver_authentication_config_controller_automatic_reloads_total", Alpha),
+    (Release::v1(34), "apiserver_flowcontrol_work_estimated_seats", Bounds(&[1.0, 2.0, 4.0, 10.0])),
+    (Release::v1(34), "apiserver_init_events_total", RESOURCE),
+    (Release::v1(34), "apiserver_mutating_admission_policy_check_duration_seconds", Absent),
+    (Release::v1(34), "apiserver_mutating_admission_policy_check_total", Absent),
+    (Release::v1(34), "apiserver_request_body_size_bytes", Labels(&["resource", "verb"])),
+    (Release::v1(34), "apiserver_resource_objects", Absent),
+    (Release::v1(34), "apiserver_resource_size_estimate_bytes", Absent),
+    (Release::v1(34), "apiserver_storage_events_received_total", RESOURCE),
+    (Release::v1(34), "apiserver_terminated_watchers_total", RESOURCE),
     (
-        "1.34",
+        Release::v1(34),
         LEGACY_OBJECTS,
         Help(
             "Number of stored objects at the time of last check split by kind. In case of a \
              fetching error, the value will be -1.",
         ),
     ),
-    ("1.34", "apiserver_watch_events_sizes", KIND),
-    ("1.34", "apiserver_watch_events_total", KIND),
-    ("1.34", etcd::DURATION, TYPE),
-    ("1.34", etcd::ERRORS, TYPE),
-    ("1.34", etcd::REQUESTS, TYPE),
+    (Release::v1(34), "apiserver_watch_events_sizes", KIND),
+    (Release::v1(34), "apiserver_watch_events_total", KIND),
+    (Release::v1(34), etcd::DURATION, TYPE),
+    (Release::v1(34), etcd::ERRORS, TYPE),
+    (Release::v1(34), etcd::REQUESTS, TYPE),
 ];
 
 /// Metrics that became beta after Kubernetes 1.37: the version, the metric, and its
 /// upstream help text, which a beta metric must match.
-const PROMOTIONS: &[(&str, &str, &str)] = &[
+const PROMOTIONS: &[(Release, &str, &str)] = &[
     (
-        "1.38",
+        Release::v1(38),
         "apiserver_admission_webhook_fail_open_count",
         "Admission webhook fail open count, identified by name and broken out for each \
          admission type (validating or admit). Use apiserver_admission_webhook_fail_open_total \
          instead.",
     ),
     (
-        "1.38",
+        Release::v1(38),
         "apiserver_admission_webhook_rejection_count",
         "Admission webhook rejection count, identified by name and broken out for each \
          admission type (validating or admit) and operation. Additional labels specify an error \
@@ -113,7 +117,7 @@ const PROMOTIONS: &[(&str, &str, &str)] = &[
          bounded. Use apiserver_admission_webhook_rejection_total instead.",
     ),
     (
-        "1.38",
+        Release::v1(38),
         "apiserver_admission_webhook_request_total",
         "Admission webhook request total, identified by name and broken out for each admission \
          type (validating or admit) and operation. Additional labels specify whether the \
@@ -121,31 +125,31 @@ const PROMOTIONS: &[(&str, &str, &str)] = &[
          truncated to 600, to keep the metrics cardinality bounded.",
     ),
     (
-        "1.38",
+        Release::v1(38),
         "apiserver_flowcontrol_priority_level_seat_utilization",
         "Observations, at the end of every nanosecond, of utilization of seats for any stage of \
          execution (but only initial stage for WATCHes)",
     ),
     (
-        "1.38",
+        Release::v1(38),
         "apiserver_resource_size_estimate_bytes",
         "Estimated size of stored objects in database. Estimate is based on sum of last \
          observed sizes of serialized objects.",
     ),
     (
-        "1.38",
+        Release::v1(38),
         "apiserver_stream_translator_requests_total",
         "Total number of requests that were handled by the StreamTranslatorProxy, which \
          processes streaming RemoteCommand/V5",
     ),
     (
-        "1.38",
+        Release::v1(38),
         "apiserver_stream_tunnel_requests_total",
         "Total number of requests that were handled by the StreamTunnelProxy, which processes \
          streaming PortForward/V2",
     ),
     (
-        "1.38",
+        Release::v1(38),
         "apiserver_websocket_streaming_requests_total",
         "Total number of WebSocket streaming requests (exec/attach/portforward) routed by the \
          API server, labeled by subresource and proxy_type. proxy_type is proxied_to_kubelet \
@@ -155,13 +159,14 @@ const PROMOTIONS: &[(&str, &str, &str)] = &[
 
 /// Each entry has a deprecated metric, its `deprecated_version`, the first Kubernetes version that
 /// reports it as deprecated, and the first version that hides it.
-const DEPRECATIONS: &[(&str, &str, &str, &str)] = &[(LEGACY_OBJECTS, "1.34.0", "1.35", "1.37")];
+const DEPRECATIONS: &[(&str, &str, Release, Release)] =
+    &[(LEGACY_OBJECTS, "1.34.0", Release::v1(35), Release::v1(37))];
 
 /// Returns the metrics that a Kubernetes version exposes.
 pub(super) fn metrics(release: Release) -> impl Iterator<Item = Metric> {
     let shown = table::all().filter(move |metric| !hidden(release).any(|name| name == metric.name));
     shown.filter_map(move |metric| {
-        let later = CHANGES.iter().filter(|(since, ..)| !release.includes(since));
+        let later = CHANGES.iter().filter(|(since, ..)| !release.is_at_least(*since));
         later
             .filter(|(_, name, _)| *name == metric.name)
             .try_fold(with_beta_promotion(*metric, release), revert_change)
@@ -170,7 +175,7 @@ pub(super) fn metrics(release: Release) -> impl Iterator<Item = Metric> {
 
 fn with_beta_promotion(metric: Metric, release: Release) -> Metric {
     match PROMOTIONS.iter().find(|(_, name, _)| *name == metric.name) {
-        Some(&(since, _, meaning)) if release.includes(since) => {
+        Some(&(since, _, meaning)) if release.is_at_least(since) => {
             Metric { stability: Stability::Beta, meaning, ..metric }
         }
         _ => metric,
@@ -179,7 +184,7 @@ fn with_beta_promotion(metric: Metric, release: Release) -> Metric {
 
 fn revert_change(
     metric: Metric,
-    (_, _, before): &(&str, &str, PreviousMetricDefinition),
+    (_, _, before): &(Release, &str, PreviousMetricDefinition),
 ) -> Option<Metric> {
     match *before {
         Absent => None,
@@ -192,12 +197,15 @@ fn revert_change(
 
 /// Returns the names of the deprecated metrics that a Kubernetes version no longer exposes.
 pub(super) fn hidden(release: Release) -> impl Iterator<Item = &'static str> {
-    DEPRECATIONS.iter().filter(move |(.., hides)| release.includes(hides)).map(|(name, ..)| *name)
+    DEPRECATIONS
+        .iter()
+        .filter(move |(.., hides)| release.is_at_least(*hides))
+        .map(|(name, ..)| *name)
 }
 
 /// Returns the version that deprecated a metric, or "" if it is not deprecated in `release`.
 pub(super) fn deprecated_version(release: Release, metric: &str) -> &'static str {
-    let mut known = DEPRECATIONS.iter().filter(|(_, _, since, _)| release.includes(since));
+    let mut known = DEPRECATIONS.iter().filter(|(_, _, since, _)| release.is_at_least(*since));
     known.find(|(name, ..)| *name == metric).map_or("", |(_, version, ..)| version)
 }
 
@@ -208,9 +216,7 @@ mod tests {
     /// Returns a property of a metric for each Kubernetes version from 1.33 to 1.37.
     fn by_release<T>(name: &str, of: impl Fn(Metric) -> T) -> Vec<Option<T>> {
         let find = |release| metrics(release).find(|metric| metric.name == name).map(&of);
-        ["1.33", "1.34", "1.35", "1.36", "1.37"]
-            .map(|version| find(Release::containing(version).unwrap()))
-            .into()
+        [33, 34, 35, 36, 37].map(Release::v1).map(find).into()
     }
 
     #[test]
@@ -218,15 +224,7 @@ mod tests {
         for (_, name, _) in CHANGES {
             assert!(table::all().any(|metric| metric.name == *name), "{name}");
         }
-        assert!(CHANGES.iter().rev().is_sorted_by_key(|(since, ..)| *since));
-    }
-
-    #[test]
-    fn every_row_names_a_served_kubernetes_version() {
-        let versions = CHANGES.iter().map(|row| row.0).chain(PROMOTIONS.iter().map(|row| row.0));
-        for version in versions.chain(DEPRECATIONS.iter().flat_map(|row| [row.2, row.3])) {
-            assert!(Release::all().any(|release| release.to_string() == version), "{version}");
-        }
+        assert!(CHANGES.is_sorted_by(|later, earlier| later.0.is_at_least(earlier.0)));
     }
 
     /// `e2e/recordings.md` says how the levels are recorded.

@@ -14,7 +14,8 @@
 //! the descriptions of its fields, and the rules for 1.36's node-allocatable resources follow
 //! another implementation.
 //!
-//! Differences that show only in OpenAPI are in `crates/registry/src/documents/releases.rs`.
+//! OpenAPI documents, metrics and a node's declared features have tables beside their code.
+//! `docs/development/adding-a-kubernetes-version.md` names those files.
 
 pub(crate) mod changes;
 pub(crate) mod dependencies;

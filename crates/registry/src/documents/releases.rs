@@ -17,42 +17,42 @@ const BUILT_IN: [&str; 4] =
 /// Changes to `required`. Each row has the Kubernetes version of the change, the type, and the
 /// fields that were required before.
 #[rustfmt::skip]
-const REQUIRED_BEFORE: &[(&str, &str, &[&str])] = &[
-    ("1.34", "networking.v1.NetworkPolicySpec", &["podSelector"]),
-    ("1.35", "batch.v1.PodFailurePolicyOnPodConditionsPattern", &["type", "status"]),
-    ("1.36", "admissionregistration.v1.ValidatingAdmissionPolicyBinding", &[]),
-    ("1.36", "admissionregistration.v1.ValidatingAdmissionPolicyBindingSpec", &[]),
-    ("1.36", "authentication.v1.TokenRequest", &["spec"]),
-    ("1.36", "authentication.v1.TokenRequestSpec", &["audiences"]),
-    ("1.36", "authentication.v1.TokenRequestStatus", &["token", "expirationTimestamp"]),
-    ("1.36", "authentication.v1.TokenReviewSpec", &[]),
-    ("1.36", "autoscaling.v1.HorizontalPodAutoscaler", &[]),
-    ("1.36", "autoscaling.v2.HorizontalPodAutoscaler", &[]),
-    ("1.36", "batch.v1.CronJob", &[]),
-    ("1.36", "discovery.v1.EndpointSlice", &["addressType", "endpoints"]),
-    ("1.36", "networking.v1.IPAddress", &[]),
-    ("1.36", "policy.v1.PodDisruptionBudgetStatus", &["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"]),
-    ("1.36", "rbac.v1.RoleRef", &["apiGroup", "kind", "name"]),
-    ("1.36", "scheduling.v1.PriorityClass", &["value"]),
-    ("1.37", "apps.v1.ControllerRevision", &["revision"]),
-    ("1.37", "apps.v1.DaemonSet", &[]),
-    ("1.37", "apps.v1.DaemonSetCondition", &["type", "status"]),
-    ("1.37", "apps.v1.Deployment", &[]),
-    ("1.37", "apps.v1.DeploymentCondition", &["type", "status"]),
-    ("1.37", "apps.v1.ReplicaSet", &[]),
-    ("1.37", "apps.v1.ReplicaSetCondition", &["type", "status"]),
-    ("1.37", "apps.v1.StatefulSet", &[]),
-    ("1.37", "apps.v1.StatefulSetCondition", &["type", "status"]),
-    ("1.37", "flowcontrol.v1.FlowSchema", &[]),
-    ("1.37", "flowcontrol.v1.FlowSchemaCondition", &[]),
-    ("1.37", "flowcontrol.v1.LimitedPriorityLevelConfiguration", &[]),
-    ("1.37", "flowcontrol.v1.PriorityLevelConfiguration", &[]),
-    ("1.37", "flowcontrol.v1.PriorityLevelConfigurationCondition", &[]),
-    ("1.37", "resource.v1.DeviceClass", &["spec"]),
-    ("1.37", "resource.v1.ResourceClaim", &["spec"]),
-    ("1.37", "resource.v1.ResourceClaimTemplate", &["spec"]),
-    ("1.37", "resource.v1.ResourceClaimTemplateSpec", &["spec"]),
- ];
+const REQUIRED_BEFORE: &[(Release, &str, &[&str])] = &[
+    (Release::v1(34), "networking.v1.NetworkPolicySpec", &["podSelector"]),
+    (Release::v1(35), "batch.v1.PodFailurePolicyOnPodConditionsPattern", &["type", "status"]),
+    (Release::v1(36), "admissionregistration.v1.ValidatingAdmissionPolicyBinding", &[]),
+    (Release::v1(36), "admissionregistration.v1.ValidatingAdmissionPolicyBindingSpec", &[]),
+    (Release::v1(36), "authentication.v1.TokenRequest", &["spec"]),
+    (Release::v1(36), "authentication.v1.TokenRequestSpec", &["audiences"]),
+    (Release::v1(36), "authentication.v1.TokenRequestStatus", &["token", "expirationTimestamp"]),
+    (Release::v1(36), "authentication.v1.TokenReviewSpec", &[]),
+    (Release::v1(36), "autoscaling.v1.HorizontalPodAutoscaler", &[]),
+    (Release::v1(36), "autoscaling.v2.HorizontalPodAutoscaler", &[]),
+    (Release::v1(36), "batch.v1.CronJob", &[]),
+    (Release::v1(36), "discovery.v1.EndpointSlice", &["addressType", "endpoints"]),
+    (Release::v1(36), "networking.v1.IPAddress", &[]),
+    (Release::v1(36), "policy.v1.PodDisruptionBudgetStatus", &["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"]),
+    (Release::v1(36), "rbac.v1.RoleRef", &["apiGroup", "kind", "name"]),
+    (Release::v1(36), "scheduling.v1.PriorityClass", &["value"]),
+    (Release::v1(37), "apps.v1.ControllerRevision", &["revision"]),
+    (Release::v1(37), "apps.v1.DaemonSet", &[]),
+    (Release::v1(37), "apps.v1.DaemonSetCondition", &["type", "status"]),
+    (Release::v1(37), "apps.v1.Deployment", &[]),
+    (Release::v1(37), "apps.v1.DeploymentCondition", &["type", "status"]),
+    (Release::v1(37), "apps.v1.ReplicaSet", &[]),
+    (Release::v1(37), "apps.v1.ReplicaSetCondition", &["type", "status"]),
+    (Release::v1(37), "apps.v1.StatefulSet", &[]),
+    (Release::v1(37), "apps.v1.StatefulSetCondition", &["type", "status"]),
+    (Release::v1(37), "flowcontrol.v1.FlowSchema", &[]),
+    (Release::v1(37), "flowcontrol.v1.FlowSchemaCondition", &[]),
+    (Release::v1(37), "flowcontrol.v1.LimitedPriorityLevelConfiguration", &[]),
+    (Release::v1(37), "flowcontrol.v1.PriorityLevelConfiguration", &[]),
+    (Release::v1(37), "flowcontrol.v1.PriorityLevelConfigurationCondition", &[]),
+    (Release::v1(37), "resource.v1.DeviceClass", &["spec"]),
+    (Release::v1(37), "resource.v1.ResourceClaim", &["spec"]),
+    (Release::v1(37), "resource.v1.ResourceClaimTemplate", &["spec"]),
+    (Release::v1(37), "resource.v1.ResourceClaimTemplateSpec", &["spec"]),
+];
 
 /// The fields whose `enum` was added with [`Change::RevisedOpenApiSchemas`].
 const ADDED_ENUMS: [(&str, &str); 5] = [
@@ -97,7 +97,7 @@ fn property<'a>(
 }
 
 fn undo_newer_schema_changes(types: &mut Value, release: Release) {
-    for (_, name, required) in REQUIRED_BEFORE.iter().filter(|row| !release.includes(row.0)) {
+    for (_, name, required) in REQUIRED_BEFORE.iter().filter(|row| !release.is_at_least(row.0)) {
         let Some(schema) = types.get_mut(format!("{KINDS}{name}")) else { continue };
         if required.is_empty() {
             schema.take_member("required");
@@ -203,13 +203,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_row_names_a_served_kubernetes_version() {
-        for (version, name, _) in REQUIRED_BEFORE {
-            assert!(Release::all().any(|release| release.to_string() == *version), "{name}");
-        }
-    }
-
-    #[test]
     fn required_fields_match_the_openapi_of_each_kubernetes_version() {
         let latest = v2::document(
             &recorded::groups(&features::Features::of(Release::RECORDED)),
@@ -220,7 +213,7 @@ mod tests {
                 let document = adapt_to_kubernetes_version(latest.clone(), release);
                 document["definitions"][format!("{KINDS}{name}")].texts("required").join(" ")
             };
-            ["1.35", "1.36", "1.37"].map(|version| of(Release::containing(version).unwrap()))
+            [35, 36, 37].map(Release::v1).map(of)
         };
         assert_eq!(required("apps.v1.ControllerRevision"), ["revision", "revision", "data"]);
         assert_eq!(required("batch.v1.CronJob"), ["", "spec", "spec"]);

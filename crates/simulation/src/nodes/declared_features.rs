@@ -1,6 +1,6 @@
 //! The features that a kubelet lists in its node's `status.declaredFeatures`.
 
-use features::{Features, Gate};
+use features::{Features, Gate, Release};
 
 /// The gates that a kubelet declares under their own name, in every version that has them.
 const DECLARED_GATES: [Gate; 14] = [
@@ -22,11 +22,12 @@ const DECLARED_GATES: [Gate; 14] = [
 
 /// The features that only some versions declare: the name, the gate, the first version with that
 /// name, and the first without it.
-const DECLARED_BY_VERSION: [(&str, Gate, &str, Option<&str>); 4] = [
-    ("DRAExtraNodeAllocatableResources", Gate::DRANodeAllocatableResources, "1.38", None),
-    ("DRANodeAllocatableResources", Gate::DRANodeAllocatableResources, "1.37", Some("1.38")),
-    ("GuaranteedQoSPodCPUResize", Gate::InPlacePodVerticalScaling, "1.35", Some("1.36")),
-    ("UserNamespacesHostNetworkSupport", Gate::UserNamespacesHostNetworkSupport, "1.36", None),
+#[rustfmt::skip]
+const DECLARED_BY_VERSION: [(&str, Gate, Release, Option<Release>); 4] = [
+    ("DRAExtraNodeAllocatableResources", Gate::DRANodeAllocatableResources, Release::v1(38), None),
+    ("DRANodeAllocatableResources", Gate::DRANodeAllocatableResources, Release::v1(37), Some(Release::v1(38))),
+    ("GuaranteedQoSPodCPUResize", Gate::InPlacePodVerticalScaling, Release::v1(35), Some(Release::v1(36))),
+    ("UserNamespacesHostNetworkSupport", Gate::UserNamespacesHostNetworkSupport, Release::v1(36), None),
 ];
 
 /// What a kubelet with this version and these gates declares, in alphabetical order. Its container
@@ -41,8 +42,8 @@ pub fn declared_features(features: Features) -> Vec<&'static str> {
     let mut names: Vec<_> = gates.map(Gate::name).collect();
     let release = features.release();
     for (name, gate, since, until) in DECLARED_BY_VERSION {
-        let is_retired = until.is_some_and(|until| release.includes(until));
-        if features.on(gate) && release.includes(since) && !is_retired {
+        let is_retired = until.is_some_and(|until| release.is_at_least(until));
+        if features.on(gate) && release.is_at_least(since) && !is_retired {
             names.push(name);
         }
     }
