@@ -67,9 +67,9 @@ pub enum Error {
         /// The folder with the server's files.
         folder: PathBuf,
     },
-    /// A line of the ratchet file cannot be read.
+    /// A line of the list of known failures cannot be read.
     #[error("not-yet-passing.txt:{line}: {why}")]
-    Ratchet {
+    KnownFailures {
         /// The line number, starting at 1.
         line: usize,
         /// The error message.

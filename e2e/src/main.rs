@@ -1,5 +1,4 @@
-//! The `e2e` command: replays recorded cases, maintains the list of known failures, runs
-//! benchmarks.
+//! The `e2e` command: replays recorded cases, and runs benchmarks and other long checks.
 
 mod commands;
 
@@ -8,7 +7,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use crate::commands::{bench, crash, diff, ratchet, record_apf, replay, soak, suite, upstream};
+use crate::commands::{bench, crash, diff, record_apf, replay, soak, suite, upstream};
 
 /// End-to-end tests and benchmarks of the server.
 #[derive(Debug, Parser)]
@@ -23,8 +22,6 @@ enum Command {
     Conformance(e2e::conformance::Command),
     /// Replay recorded cases against a running server and compare the responses.
     Replay(replay::Replay),
-    /// Replay all cases against new servers, and remove passing steps from the known failures.
-    Ratchet(ratchet::Ratchet),
     /// Measure start-up, memory, requests per second and latencies.
     Bench(bench::Bench),
     /// The process that `bench --only floor` starts.
@@ -57,7 +54,6 @@ fn run(command: Command) -> Result<ExitCode, e2e::Error> {
     match command {
         Command::Conformance(conformance) => conformance.run(build_server),
         Command::Replay(replay) => replay.run(),
-        Command::Ratchet(ratchet) => ratchet.run(),
         Command::Bench(bench) => bench.run(),
         Command::BenchFloor => e2e::bench::cluster::serve_floor().map(|()| ExitCode::SUCCESS),
         Command::BenchKubeadm(inside) => inside.run(),

@@ -6,11 +6,10 @@ use crate::binary::home;
 use crate::case;
 use crate::conformance::RECORDED_VERSION;
 use crate::error::Error;
-use crate::replay::{self, CaseOutcome, Options};
+use crate::replay::CaseOutcome;
 use crate::server::{Backend, Launch, Server};
-use crate::target::Target;
 
-/// Recorded cases that are replayed in order against one new server.
+/// Files of recorded cases that need the same server flags.
 #[derive(Debug)]
 pub struct Suite {
     /// A file or folder of this crate.
@@ -94,19 +93,6 @@ impl Suite {
         let launch = Launch::new(binary, folder, self.backend)
             .flag(format!("--emulated-version={RECORDED_VERSION}"));
         self.flags.iter().fold(launch, |launch, flag| launch.flag(*flag)).start()
-    }
-
-    /// Replays the suite's cases in order.
-    ///
-    /// # Errors
-    ///
-    /// If a file cannot be read. A failing case is an outcome, not an error.
-    pub fn replay(&self, target: &Target, options: &Options) -> Result<Vec<FileOutcome>, Error> {
-        let replay = |path: PathBuf| {
-            let cases = replay::file(target, &path, options, |_| ())?;
-            Ok(FileOutcome { file: name(&path), cases })
-        };
-        self.files()?.into_iter().map(replay).collect()
     }
 }
 

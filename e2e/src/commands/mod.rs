@@ -3,7 +3,6 @@
 pub(crate) mod bench;
 pub(crate) mod crash;
 pub(crate) mod diff;
-pub(crate) mod ratchet;
 pub(crate) mod record_apf;
 pub(crate) mod replay;
 pub(crate) mod robustness;

@@ -12,7 +12,7 @@ use super::{Plan, Progress};
 use crate::binary::home;
 use crate::case::Case;
 use crate::error::Error;
-use crate::ratchet::{self, Ratchet};
+use crate::known_failures::{self, KnownFailures};
 use crate::replay::{Observation, ObservedStep, observe};
 
 pub(super) fn check(
@@ -76,13 +76,14 @@ fn why_not_expected(subject: &Subject, recording: &Recording) -> String {
 }
 
 /// The steps in which this project's server is known to differ. For other servers there are none.
-fn known_differences(subject: &Subject) -> Result<Ratchet, Error> {
+fn known_differences(subject: &Subject) -> Result<KnownFailures, Error> {
     if !subject.is_ours() {
-        return Ok(Ratchet::default());
+        return Ok(KnownFailures::default());
     }
     let read = |path| std::fs::read_to_string(&path).map_err(Error::file(&path));
-    let mut list = read(home().join(ratchet::FILE))?;
-    let of_version = home().join(format!("data/conformance/{}-{}", subject.version, ratchet::FILE));
+    let mut list = read(home().join(known_failures::FILE))?;
+    let of_version =
+        home().join(format!("data/conformance/{}-{}", subject.version, known_failures::FILE));
     if of_version.is_file() {
         list += &read(of_version)?;
     }

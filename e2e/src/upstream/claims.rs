@@ -8,6 +8,7 @@ use super::report::{Report, State, without_tags};
 const HEADER: &str = "\
 # Specs of Kubernetes' end-to-end tests to run, by their names without [tags], in order.
 # This list may only grow: `e2e upstream --grow` adds what passes.
+# These specs were claimed for a development version before 0.1.0, and are unverified since.
 ";
 
 /// The names of the specs that are claimed to pass.

@@ -1,13 +1,12 @@
 //! Replays the recorded cases.
 //!
-//! A step that fails must be listed in `not-yet-passing.txt`, and a step that is listed must fail:
-//! see `e2e ratchet`.
+//! A step that fails must be listed in `not-yet-passing.txt`, and a step that is listed must fail.
 
 use std::path::{Path, PathBuf};
 use std::{fs, thread};
 
 use e2e::binary;
-use e2e::ratchet::{FILE, Ratchet};
+use e2e::known_failures::{FILE, KnownFailures};
 use e2e::replay::{self, Options, Tool};
 use e2e::server::Server;
 use e2e::suite::{self, FileOutcome, SUITES, Suite};
@@ -42,7 +41,7 @@ pub(super) fn replay_all() {
     let next_file = || queue.lock().next();
     let failures = Mutex::new(Vec::new());
     let check = |suite: &Suite, path: &Path| {
-        let failure = replay_on_one_server(suite, &[path.to_owned()]).err();
+        let failure = replay_on_new_server(suite, path).err();
         failures.lock().extend(failure);
     };
     thread::scope(|scope| {
@@ -79,31 +78,13 @@ fn split_by_object(path: &Path, folder: &Path) -> Vec<PathBuf> {
     parts
 }
 
-/// `e2e ratchet` replays a whole suite on one server, so no case file may leave state behind that
-/// changes the responses to a later file.
-#[test]
-#[ignore = "slow: waits for the recorded pauses one after another"]
-fn the_files_of_a_suite_agree_on_a_shared_server() {
-    report_missing_kubectl();
-    thread::scope(|scope| {
-        for suite in &SUITES {
-            let files = suite.files().unwrap();
-            if files.len() > 1 {
-                scope.spawn(move || {
-                    replay_on_one_server(suite, &files).unwrap_or_else(|why| panic!("{why}"));
-                });
-            }
-        }
-    });
-}
-
-fn replay_on_one_server(suite: &Suite, files: &[PathBuf]) -> Result<(), String> {
-    let list: Ratchet = fs::read_to_string(binary::home().join(FILE)).unwrap().parse().unwrap();
+fn replay_on_new_server(suite: &Suite, path: &Path) -> Result<(), String> {
+    let list: KnownFailures =
+        fs::read_to_string(binary::home().join(FILE)).unwrap().parse().unwrap();
     let folder = tempfile::tempdir().unwrap();
     let server = suite.start(&server_binary(), folder.path()).unwrap_or_else(|why| panic!("{why}"));
 
-    let outcomes: Vec<_> = files.iter().map(|path| replay_file(&server, path)).collect();
-    let mismatches = list.check(&outcomes);
+    let mismatches = list.check(&[replay_file(&server, path)]);
     if mismatches.is_empty() {
         return Ok(());
     }

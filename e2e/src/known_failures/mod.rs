@@ -14,15 +14,8 @@ pub const FILE: &str = "not-yet-passing.txt";
 
 /// The parsed list of known failures.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Ratchet {
-    lines: Vec<Line>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Line {
-    /// A comment or an empty line, kept as it is.
-    Comment(String),
-    Entry(Entry),
+pub struct KnownFailures {
+    entries: Vec<Entry>,
 }
 
 /// A line of the form `file case steps: reason`.
@@ -70,51 +63,12 @@ impl fmt::Display for Complaint {
     }
 }
 
-impl Ratchet {
-    /// Creates a list of all failures of a run, with the same reason for each.
-    #[must_use]
-    pub fn init(outcomes: &[FileOutcome], reason: &str) -> Self {
-        let mut lines = vec![Line::Comment(format::HEADER.trim_end().to_owned())];
-        for file in outcomes {
-            for case in &file.cases {
-                let steps: BTreeSet<_> = case.failures().map(|step| step.key).collect();
-                if !steps.is_empty() {
-                    lines.push(Line::Entry(Entry {
-                        file: file.file.clone(),
-                        case: case.name.clone(),
-                        steps,
-                        status: None,
-                        reason: reason.to_owned(),
-                    }));
-                }
-            }
-        }
-        Self { lines }
-    }
-
-    /// Whether the list has no entries.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.lines.iter().all(|line| matches!(line, Line::Comment(_)))
-    }
-
-    /// The list without the steps that passed. Entries for files that were not replayed and for
-    /// skipped cases are kept, and nothing is added.
-    #[must_use]
-    pub fn shrunk(&self, outcomes: &[FileOutcome]) -> Self {
-        let lines = self.lines.iter().filter_map(|line| match line {
-            Line::Comment(_) => Some(line.clone()),
-            Line::Entry(entry) => entry.shrunk(outcomes).map(Line::Entry),
-        });
-        Self { lines: lines.collect() }
-    }
-
+impl KnownFailures {
     /// Compares a run with the list.
     #[must_use]
     pub fn check(&self, outcomes: &[FileOutcome]) -> Vec<Complaint> {
         let mut mismatches = self.unlisted(outcomes);
-        for line in &self.lines {
-            let Line::Entry(entry) = line else { continue };
+        for entry in &self.entries {
             let shrunk = entry.shrunk(outcomes);
             if shrunk.as_ref() != Some(entry) {
                 let wanted = shrunk.map(|entry| entry.to_string());
@@ -131,8 +85,7 @@ impl Ratchet {
         case: &str,
         step: StepKey,
     ) -> Option<(&str, Option<u16>)> {
-        self.lines.iter().find_map(|line| {
-            let Line::Entry(entry) = line else { return None };
+        self.entries.iter().find_map(|entry| {
             let is_listed = entry.file == file && entry.case == case && entry.steps.contains(&step);
             is_listed.then_some((entry.reason.as_str(), entry.status))
         })
@@ -140,11 +93,9 @@ impl Ratchet {
 
     fn unlisted(&self, outcomes: &[FileOutcome]) -> Vec<Complaint> {
         let mut listed = BTreeMap::<(&str, &str), BTreeSet<StepKey>>::new();
-        for line in &self.lines {
-            if let Line::Entry(entry) = line {
-                let steps = listed.entry((&entry.file, &entry.case)).or_default();
-                steps.extend(&entry.steps);
-            }
+        for entry in &self.entries {
+            let steps = listed.entry((&entry.file, &entry.case)).or_default();
+            steps.extend(&entry.steps);
         }
 
         let mut mismatches = Vec::new();
@@ -206,7 +157,7 @@ mod tests {
         vec![FileOutcome { file: "cases/a.json".to_owned(), cases }]
     }
 
-    fn list(text: &str) -> Ratchet {
+    fn list(text: &str) -> KnownFailures {
         text.parse().unwrap()
     }
 
@@ -245,24 +196,8 @@ mod tests {
     }
 
     #[test]
-    fn entries_that_were_not_replayed_are_kept() {
+    fn entries_that_were_not_replayed_are_no_mismatch() {
         let list = list("# a\ncases/b.json x 0: why\n\ncases/a.json one 1: why\n");
         assert_eq!(list.check(&run(true)), []);
-        assert_eq!(list.shrunk(&run(true)), list);
-    }
-
-    #[test]
-    fn shrinking_never_adds_steps() {
-        let shrunk = list("# a\ncases/a.json one 0-1: why\ncases/a.json one 0: gone\n");
-        let shrunk = shrunk.shrunk(&run(false));
-        assert_eq!(shrunk.to_string(), "# a\ncases/a.json one 1: why\n");
-        assert!(!shrunk.check(&run(false)).is_empty());
-    }
-
-    #[test]
-    fn a_new_list_has_all_failures() {
-        let list = Ratchet::init(&run(false), "not sorted out");
-        assert_eq!(list.check(&run(false)), []);
-        assert!(list.to_string().ends_with("\ncases/a.json one 1-2,4: not sorted out\n"));
     }
 }

@@ -6,33 +6,28 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Entry, Line, Ratchet};
+use super::{Entry, KnownFailures};
 use crate::error::Error;
 use crate::replay::StepKey;
-
-pub(super) const HEADER: &str = "\
-# Steps of recorded cases that do not agree with kube-apiserver yet: `file case steps: reason`.
-# This list may only shrink: `cargo run -p e2e -- ratchet` takes out what agrees by now.
-";
 
 /// The highest step number that a range may have.
 const MAX_STEP: usize = 100_000;
 
-impl FromStr for Ratchet {
+impl FromStr for KnownFailures {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self, Error> {
-        let line = |(number, line): (usize, &str)| {
+        let mut entries = Vec::new();
+        for (index, line) in text.lines().enumerate() {
             if line.trim().is_empty() || line.starts_with('#') {
-                return Ok(Line::Comment(line.to_owned()));
+                continue;
             }
-            let entry = entry(line).ok_or_else(|| Error::Ratchet {
-                line: number + 1,
+            entries.push(entry(line).ok_or_else(|| Error::KnownFailures {
+                line: index + 1,
                 why: format!("{line:?} is not `file case steps: reason`"),
-            });
-            Ok(Line::Entry(entry?))
-        };
-        Ok(Self { lines: text.lines().enumerate().map(line).collect::<Result<_, Error>>()? })
+            })?);
+        }
+        Ok(Self { entries })
     }
 }
 
@@ -61,15 +56,6 @@ fn entry(line: &str) -> Option<Entry> {
 
     let [file, case, reason] = [file, case, reason].map(str::to_owned);
     Some(Entry { file, case, steps: keys, status, reason })
-}
-
-impl fmt::Display for Ratchet {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.lines.iter().try_for_each(|line| match line {
-            Line::Comment(text) => writeln!(f, "{text}"),
-            Line::Entry(entry) => writeln!(f, "{entry}"),
-        })
-    }
 }
 
 impl fmt::Display for Entry {
@@ -105,23 +91,27 @@ fn ranges(steps: &BTreeSet<StepKey>) -> String {
 mod tests {
     use super::*;
 
+    fn written_again(text: &str) -> Vec<String> {
+        text.parse::<KnownFailures>().unwrap().entries.iter().map(ToString::to_string).collect()
+    }
+
     #[test]
-    fn a_list_round_trips() {
-        let text = "# why\n\ncases/a.json a-case 0,2-4,7,cleanup: needs this: and that\nf c 1 status=400: r\n";
-        assert_eq!(text.parse::<Ratchet>().unwrap().to_string(), text);
+    fn entries_round_trip() {
+        let lines =
+            ["cases/a.json a-case 0,2-4,7,cleanup: needs this: and that", "f c 1 status=400: r"];
+        assert_eq!(written_again(&format!("# why\n\n{}\n", lines.join("\n"))), lines);
     }
 
     #[test]
     fn consecutive_steps_are_written_as_a_range() {
-        let list: Ratchet = "f c 3,1,2,9,9: r".parse().unwrap();
-        assert_eq!(list.to_string(), "f c 1-3,9: r\n");
+        assert_eq!(written_again("f c 3,1,2,9,9: r"), ["f c 1-3,9: r"]);
     }
 
     #[test]
     fn an_invalid_line_is_reported_with_its_number() {
         for wrong in ["f c 1", "f c: r", "f c x: r", "f c 3-1: r", "f c 1 2: r", "f c 0-1000000: r"]
         {
-            let why = format!("# a\n{wrong}").parse::<Ratchet>().unwrap_err().to_string();
+            let why = format!("# a\n{wrong}").parse::<KnownFailures>().unwrap_err().to_string();
             assert!(why.starts_with("not-yet-passing.txt:2: "), "{why}");
         }
     }
