@@ -39,7 +39,7 @@ struct Released {
     is_encrypted: bool,
 }
 
-const SIMULATED: [Released; 13] = [
+const SIMULATED: [Released; 14] = [
     Released::new("release-0.1.2/simulated", 367, 39),
     Released::new("release-0.1.3/simulated", 422, 42),
     Released::new("release-0.1.4/simulated", 420, 42),
@@ -53,8 +53,9 @@ const SIMULATED: [Released; 13] = [
     Released::new("release-0.1.12/simulated", 422, 42),
     Released::new("release-0.1.13/simulated", 421, 42),
     Released::new("release-0.1.14/simulated", 421, 42),
+    Released::new("release-0.1.15/simulated", 421, 42),
 ];
-const ON_SLED: [Released; 44] = [
+const ON_SLED: [Released; 48] = [
     Released::new("release-0.1.0", 267, 15),
     Released::new("release-0.1.1", 255, 17),
     Released::new("release-0.1.2", 254, 17),
@@ -86,6 +87,9 @@ const ON_SLED: [Released; 44] = [
     Released::new("release-0.1.14", 255, 17),
     Released::new("release-0.1.14/encrypted", 255, 17).encrypted(),
     Released::new("release-0.1.14/rewritten", 258, 17),
+    Released::new("release-0.1.15", 253, 17),
+    Released::new("release-0.1.15/encrypted", 253, 17).encrypted(),
+    Released::new("release-0.1.15/rewritten", 256, 17),
     SIMULATED[0],
     SIMULATED[1],
     SIMULATED[2],
@@ -99,6 +103,7 @@ const ON_SLED: [Released; 44] = [
     SIMULATED[10],
     SIMULATED[11],
     SIMULATED[12],
+    SIMULATED[13],
 ];
 
 impl Released {
@@ -396,6 +401,7 @@ fn every_released_command_has_its_flags() {
         include_str!("../data/release-0.1.12/flags.txt"),
         include_str!("../data/release-0.1.13/flags.txt"),
         include_str!("../data/release-0.1.14/flags.txt"),
+        include_str!("../data/release-0.1.15/flags.txt"),
     ];
 
     let mut commands = BTreeMap::<&str, BTreeSet<&str>>::new();
@@ -427,7 +433,7 @@ mod etcd {
 
     use super::*;
 
-    const ON_ETCD: [Released; 27] = [
+    const ON_ETCD: [Released; 29] = [
         Released::new("release-0.1.1/etcd", 259, 17),
         Released::new("release-0.1.2/etcd", 260, 17),
         Released::new("release-0.1.2/etcd-encrypted", 260, 17).encrypted(),
@@ -456,8 +462,10 @@ mod etcd {
         Released::new("release-0.1.13/etcd-encrypted", 270, 18).encrypted(),
         Released::new("release-0.1.14/etcd", 269, 18),
         Released::new("release-0.1.14/etcd-encrypted", 269, 18).encrypted(),
+        Released::new("release-0.1.15/etcd", 271, 18),
+        Released::new("release-0.1.15/etcd-encrypted", 272, 18).encrypted(),
     ];
-    const IN_CLUSTER_MODE: [Released; 11] = [
+    const IN_CLUSTER_MODE: [Released; 12] = [
         Released::new("release-0.1.4/etcd-cluster", 270, 26),
         Released::new("release-0.1.5/etcd-cluster", 280, 26),
         Released::new("release-0.1.6/etcd-cluster", 278, 26),
@@ -469,6 +477,7 @@ mod etcd {
         Released::new("release-0.1.12/etcd-cluster", 271, 26),
         Released::new("release-0.1.13/etcd-cluster", 290, 26),
         Released::new("release-0.1.14/etcd-cluster", 269, 26),
+        Released::new("release-0.1.15/etcd-cluster", 280, 26),
     ];
 
     /// Starts an etcd from the released snapshot. Returns the process and its client URL.

@@ -15,9 +15,9 @@ use serde_json::Value;
 
 use super::{CONFIG, Home, STATE};
 
-const RELEASES: [&str; 12] = [
+const RELEASES: [&str; 13] = [
     "0.1.3", "0.1.4", "0.1.5", "0.1.6", "0.1.7", "0.1.8", "0.1.9", "0.1.10", "0.1.11", "0.1.12",
-    "0.1.13", "0.1.14",
+    "0.1.13", "0.1.14", "0.1.15",
 ];
 const CLUSTERS: [&str; 2] = ["dev", "plain"];
 const LOCK_VARIABLE: &str = "E2E_HELD_LOCK";
