@@ -12,7 +12,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { after, before, test } from "node:test";
+import { after, afterEach, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
 
@@ -110,8 +110,13 @@ before(async () => {
   browser = await chromium.launch({ executablePath: executablePath.trim() });
 });
 
+// Pages and demos that kept running would slow down the later tests until their pages go stale.
+afterEach(async () => {
+  children.splice(0).forEach((child) => child.kill());
+  await Promise.all(browser.contexts().map((context) => context.close()));
+});
+
 after(async () => {
-  children.forEach((child) => child.kill());
   await browser.close();
   rmSync(folder, { recursive: true });
 });
