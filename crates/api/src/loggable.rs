@@ -107,8 +107,13 @@ pub fn shown_problem(problem: &str, object: &Value) -> String {
 #[must_use]
 pub fn expectation(mismatch: &Mismatch) -> String {
     let expected = match mismatch {
-        Mismatch::Type { expected, .. } if !expected.ends_with("uint8") => expected.as_str(),
-        Mismatch::Type { .. } | Mismatch::Bytes(_) => "base64",
+        Mismatch::Type { expected, .. } => match expected.as_str() {
+            go_type if go_type.ends_with("uint8") => "base64",
+            go_type if go_type.starts_with("[]") => "a list",
+            go_type if go_type.starts_with("map[") => "a map",
+            go_type => go_type,
+        },
+        Mismatch::Bytes(_) => "base64",
         Mismatch::Quantity(_) => "a quantity, such as 500m or 2Gi",
         Mismatch::Time(_) => "a time in RFC 3339",
     };
@@ -120,6 +125,13 @@ pub fn expectation(mismatch: &Mismatch) -> String {
 #[must_use]
 pub fn may_hold_password(text: &str) -> bool {
     text.contains('@') || text.contains("://")
+}
+
+/// Whether `path` ends in a map's key that may be a part of a value, as in `data[pa!ss]`.
+#[must_use]
+pub fn ends_in_hidden_key(path: &str) -> bool {
+    let key = path.strip_suffix(']').and_then(|rest| rest.rsplit_once('['));
+    key.is_some_and(|(_, key)| shown_name(key) != key)
 }
 
 /// The cause of a failed apply, if `applied` has an unknown field or one of the wrong type.

@@ -309,7 +309,7 @@ fn a_refused_body_is_logged_with_its_field_and_what_was_expected() {
         (patch("", json!({ "immutable": SECRET })), "422 immutable: expected bool"),
         (patch("?fieldValidation=Strict", json!({ "dta": SECRET })), "422 unknown field \"dta\""),
         (apply("services", "Service", "spec: {prots: $V}"), "500 unknown field \"spec.prots\""),
-        (apply("configmaps", "ConfigMap", "data: [$V]"), "500 data: expected map[string]string"),
+        (apply("configmaps", "ConfigMap", "data: [$V]"), "500 data: expected a map"),
         (apply("secrets", "Secret", "stringData: {$V: 1}"), "500 stringData: expected string"),
         (
             create("secrets", "metadata: {name: a, labels: {/a: $V}}"),

@@ -64,7 +64,8 @@ fn an_error_names_its_cause_but_no_value() {
         (POD, "{name: c, env: [{name: A, value: amqp://u:V,aV,b\"V.V@b}]}", ".<hidden>"),
         (POD, "{name: c, image: amqp://u:xV,V@b, ports: [{name: amqp://u:xV,V@b}]}", "<hidden>"),
         (MAP, "metadata: {name: a, labels: {a: amqp://u:xV,V@b}}", "a valid label must be"),
-        (MAP, "metadata: {name: a, finalizers: [amqp://u:V,V@b]}", "metadata.finalizers"),
+        (MAP, "metadata: {name: a, finalizers: [amqp://u:V,xV!,V@b]}", "metadata.finalizers"),
+        (MAP, "metadata: {name: a}\ndata: {password: pa,V!x}", "data[<hidden>]"),
         (MAP, "metadata: {name: amqp://u:xV,V@b}", "metadata.name: FieldValueInvalid"),
         (
             POD,

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use api::loggable::may_hold_password;
+use api::loggable::{ends_in_hidden_key, may_hold_password};
 use api::quote::go_quote;
 use api::status::Cause;
 
@@ -256,7 +256,8 @@ impl Error {
 
     /// A `Duplicate value` error.
     pub fn duplicate(path: &impl fmt::Display, value: impl Into<Shown>) -> Self {
-        Self::new(ErrorType::Duplicate, path, value.into(), "")
+        let detail = Detail::with_rule(String::new(), "repeats an earlier item");
+        Self::new(ErrorType::Duplicate, path, value.into(), detail)
     }
 
     /// An `Unsupported value` error that lists the `supported` values.
@@ -370,7 +371,8 @@ impl Error {
             || self.value.is_object_or_list()
             || self.detail.contains('\n')
             || may_hold_password(&message)
-            || may_hold_password(&self.field);
+            || may_hold_password(&self.field)
+            || ends_in_hidden_key(&self.field);
         Cause {
             reason: self.error_type.reason().to_owned(),
             message,

@@ -50,7 +50,7 @@ impl LoadResponse {
                 | RequestFailure::Again { status, .. },
             ) => {
                 let may_not_decode = matches!(code, 400 | 422 | 500);
-                match may_not_decode.then(|| decoding_fault(catalog, manifest)).flatten() {
+                match may_not_decode.then(|| decoding_fault(catalog, manifest, code)).flatten() {
                     Some(fault) => fault,
                     None if status.has_private_message() => status.loggable_summary(),
                     None => status.message.clone(),
@@ -64,10 +64,16 @@ impl LoadResponse {
 }
 
 /// The field that does not decode, or else the unknown fields.
-fn decoding_fault(catalog: &Catalog, manifest: &Manifest) -> Option<String> {
+fn decoding_fault(catalog: &Catalog, manifest: &Manifest, code: u16) -> Option<String> {
     let served = catalog.now();
     let resource = served.resources.of_kind(manifest.api_version(), manifest.kind())?;
     let object = &manifest.object;
+    // An apply also fails for a wrong type in a custom resource, which decoding does not notice.
+    if code == 500
+        && let Some(mismatch) = loggable::shown_mismatch(resource.type_def(), object)
+    {
+        return Some(mismatch);
+    }
     let problems = match resource.decode(object.clone().into()) {
         Ok(decoded) => decoded.problems,
         Err(why) => return Some(why.without_values(resource.type_def(), object)),

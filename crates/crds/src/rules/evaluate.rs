@@ -161,7 +161,10 @@ impl Evaluation {
         }
 
         let kind = node.kind.map_or("", |kind| kind.name());
-        let fail = |detail: String| Error::invalid(path, kind, detail);
+        let fail = |detail: String| {
+            let loggable = format!("could not evaluate rule: {}", name(rule));
+            Error::invalid(path, kind, Detail::with_rule(detail, loggable))
+        };
         let (this, old) = match values(declared.value_type, value, old) {
             Ok(values) => values,
             Err(error) => {

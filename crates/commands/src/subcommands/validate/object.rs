@@ -1,6 +1,7 @@
 //! One object, validated as the server would validate a request that creates it.
 
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
 use api::decode::{Decoded, Mismatch, Tree};
 use api::json::Fields;
@@ -60,7 +61,7 @@ pub(in crate::subcommands) fn validate(
     let mut errors =
         resource.strategy.validate_create(&object, Context { gates, observer: &Silent });
     check_namespace(&object, &mut errors);
-    let invalid = errors.causes().into_iter().map(|cause| of_cause(cause, &object));
+    let invalid = of_causes(errors.causes(), &object);
     let size = if body_bytes > BODY_BYTES_MAX {
         Err(too_large())
     } else {
@@ -83,10 +84,27 @@ fn of_mismatch(field: String, mismatch: &Mismatch, object: &Value) -> Problem {
     Problem { field, loggable: Some(loggable), ..Problem::whole(mismatch.to_string()) }
 }
 
-fn of_cause(Cause { reason, message, field, rule, is_private }: Cause, object: &Value) -> Problem {
-    let loggable = is_private
-        .then(|| (loggable::shown_path(&field, object), loggable::reason_and_rule(&reason, &rule)));
-    Problem { reason, field, loggable, ..Problem::whole(message) }
+/// If a message quotes a part of a URL, all errors of that list or map take the log's wording,
+/// because a comma may have split the URL's password into several items or keys.
+fn of_causes(causes: Vec<Cause>, object: &Value) -> Vec<Problem> {
+    // Each look-up can read all keys of the object. Without it, a path is judged by its text.
+    const LOOK_UPS_MAX: usize = 100;
+    let object = if causes.len() <= LOOK_UPS_MAX { object } else { &Value::Null };
+    let with_url = causes.iter().filter(|cause| loggable::may_hold_password(&cause.message));
+    let split: BTreeSet<_> = with_url.map(|cause| collection_of(&cause.field).to_owned()).collect();
+
+    let of_cause = |Cause { reason, message, field, rule, is_private }| {
+        let loggable = (is_private || split.contains(collection_of(&field))).then(|| {
+            (loggable::shown_path(&field, object), loggable::reason_and_rule(&reason, &rule))
+        });
+        Problem { reason, field, loggable, ..Problem::whole(message) }
+    };
+    causes.into_iter().map(of_cause).collect()
+}
+
+/// The path of a list or map, given that of an item. Any other path stays as it is.
+fn collection_of(field: &str) -> &str {
+    field.strip_suffix(']').and_then(|rest| rest.rsplit_once('[')).map_or(field, |(path, _)| path)
 }
 
 /// No namespace can have an invalid name, so a server always rejects the object with a 404.
