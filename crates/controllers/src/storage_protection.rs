@@ -162,6 +162,7 @@ impl Controller {
     fn lacks_protection(&self, entry: &ObjectEntry) -> bool {
         let metadata = &entry.object.metadata;
         self.protected.is_restored
+            && !entry.object.is_damaged()
             && metadata.deletion_timestamp.is_none()
             && !metadata.finalizers.iter().any(|it| it == self.protected.finalizer)
     }

@@ -12,7 +12,7 @@ from servers import Installation
 VERSION = "1.34"
 RECORDING: list[Json] = json.loads(Path(__file__).with_name(f"kubelet-{VERSION}.json").read_text())
 QUIET_SECONDS = 1
-# Only a pod that differs waits so long.
+# A pod waits so long only if it differs, or if one container runs beside another whose image is missing.
 PATIENCE_SECONDS = 30
 
 

@@ -542,9 +542,12 @@ fn warn_about_failures(pass: &mut ReconcilePass<'_>, containers: &[Container<'_>
     let features = pass.cluster.features;
     let unready =
         containers.iter().filter(|it| it.stage == ContainerStage::Running { ready: false });
-    let probes = unready.filter_map(|it| Some((it.name(), it.probe_failure(features)?)));
-    for (name, message) in probes.take(MISTAKE_EVENTS_MAX) {
-        pass.warn_about_container(name, "Unhealthy", message);
+    let probes = unready.filter_map(|it| Some((it, it.probe_failure(features)?)));
+    for (container, message) in probes.take(MISTAKE_EVENTS_MAX) {
+        let mut event = pass.container_warning(container.name(), "Unhealthy", message);
+        // A state that the user has asked for is no mistake, so the log leaves it out.
+        event.is_wait = container.broken_probe.is_none();
+        pass.plan.warnings.push(event);
     }
 
     let missing = containers.iter().filter_map(|it| match it.stage {
