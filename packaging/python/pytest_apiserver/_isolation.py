@@ -204,7 +204,8 @@ class Isolation:
         target = self._user
         step = self._steps[-1] if self._steps else _Step(is_isolated=False)
         self._guard.shared_fixture = step.fixture.argname if step.is_shared else None
-        if step.is_isolated:
+        # An operator in a wider fixture's block logs in on its own thread, perhaps between two tests.
+        if step.is_isolated or (self._accounts and not self._steps):
             self._no_server = self._no_server or Target(*self._placeholder)
             target = self._innermost_account() or self._test_server or self._session_server or self._no_server
         if target is self._current:

@@ -113,6 +113,26 @@ def test_a_sessions_block_leaves_a_tests_own_server_alone(pytester: pytest.Pytes
     pytester.runpytest_subprocess().assert_outcomes(passed=3)
 
 
+def test_a_modules_block_lasts_between_its_tests(pytester: pytest.Pytester) -> None:
+    pytester.makeconftest("""
+        import os, pytest
+        @pytest.hookimpl(wrapper=True, tryfirst=True)
+        def pytest_runtest_protocol(item):
+            item.kubeconfig_before = os.environ.get("KUBECONFIG")
+            return (yield)
+    """)
+    pytester.makepyfile("""
+        import os, pytest
+        @pytest.fixture(scope="module", autouse=True)
+        def operator(apiserver_session):
+            with apiserver_session.acting_as("default", "default"):
+                yield
+        def test_first(): pass
+        def test_second(request): assert request.node.kubeconfig_before == os.environ["KUBECONFIG"]
+    """)
+    pytester.runpytest_subprocess().assert_outcomes(passed=2)
+
+
 def test_a_server_that_is_not_in_use_has_no_block() -> None:
     server = ApiServer("https://127.0.0.1:1", Path("kubeconfig"))
     with pytest.raises(pytest.fail.Exception, match="still in use"), server.acting_as("default", "default"):
