@@ -358,7 +358,7 @@ fn a_viewer_in_a_full_level_is_told_what_happens_to_the_pages_own_requests() {
 
     let spec = json!({"occupy": {"priorityLevel": "global-default"}});
     server.create(FAULTS, json!({"metadata": {"name": "full"}, "spec": spec}));
-    view.wait_for_text("The page's own requests wait in level global-default");
+    view.wait_for_text("They go to level global-default, and may wait");
 }
 
 #[test]

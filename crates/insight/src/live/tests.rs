@@ -523,8 +523,8 @@ fn the_pages_own_requests_are_no_flow() {
 #[test]
 fn the_pages_own_requests_are_said_to_wait_while_the_server_is_up() {
     for (level, alert) in [
-        ("tight", "The page's own requests wait in level tight."),
-        ("exempt", "The cluster is up, but the page's own requests wait."),
+        ("tight", "They go to level tight, and may wait there."),
+        ("exempt", "The cluster is up, but does not answer the page's own requests."),
     ] {
         let mut monitor = Monitor::new(100);
         monitor.sample(100, sample_of_own_request(level));

@@ -80,7 +80,7 @@ impl<'a> RoutingPlan<'a> {
         self.route(class).placed.schema_name()
     }
 
-    pub(super) fn simulated_request(&self, request: &LoggedRequest) -> SimulatedRequest {
+    pub(super) fn simulated_request(request: &LoggedRequest) -> SimulatedRequest {
         let LoggedRequest { class, service, seats: logged_seats, .. } = *request;
         let watchers = request.watch_role.notified_watches();
         SimulatedRequest { class, service, watchers, logged_seats }
@@ -89,7 +89,7 @@ impl<'a> RoutingPlan<'a> {
     /// Returns the request's seats multiplied by the seconds for which it holds them, given that it
     /// executes for `service` microseconds.
     pub(crate) fn seat_seconds(&self, request: &LoggedRequest, service: u32) -> f64 {
-        let work = self.work_estimate(&self.simulated_request(request));
+        let work = self.work_estimate(&Self::simulated_request(request));
         let seconds = f64::from(service) / SECOND as f64 + work.additional_latency.as_secs_f64();
         work.max_seats() as f64 * seconds
     }

@@ -95,8 +95,8 @@ pub(super) fn choose_name_and_precedences<'a>(
         let leases = lease_schema_name(&name);
         if before.objects.schemas.contains_key(&leases) {
             notes.push(format!(
-                "This replaces the earlier jail. Delete its FlowSchema and level {leases}, which \
-                 would still limit the Lease requests."
+                "The earlier jail's objects for Leases are left over. Remove them with \
+                 `kubectl delete flowschema,prioritylevelconfiguration {leases}`."
             ));
         }
         None

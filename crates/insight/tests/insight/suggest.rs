@@ -312,5 +312,5 @@ fn a_narrow_jail_replaces_the_earlier_one_and_names_what_is_left_over() {
 
     let lists = narrow_jail("ann", VerbSet::Lists, &base);
     assert_eq!(names(&lists.objects), vec![json!({ "name": "jail-ann" }); 2]);
-    assert!(lists.to_string().contains("Delete its FlowSchema and level jail-ann-leases"));
+    assert!(lists.to_string().contains("objects for Leases are left over"));
 }

@@ -136,10 +136,13 @@ fn render_alerts(monitor: &Monitor, now: u64) -> String {
 }
 
 fn describe_silence(monitor: &Monitor, now: u64) -> String {
+    const UNANSWERED: &str = "The cluster is up, but does not answer the page's own requests.";
     match (monitor.is_server_up(now), monitor.own_level()) {
         (false, _) => "The cluster does not respond.".to_owned(),
-        (true, Some(level)) => format!("The page's own requests wait in level {}.", escape(level)),
-        (true, None) => "The cluster is up, but the page's own requests wait.".to_owned(),
+        (true, Some(level)) => {
+            format!("{UNANSWERED} They go to level {}, and may wait there.", escape(level))
+        }
+        (true, None) => UNANSWERED.to_owned(),
     }
 }
 

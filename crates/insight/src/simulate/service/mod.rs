@@ -88,8 +88,11 @@ fn service_times_of_served_requests(
 ) -> InferredServiceTimes {
     let mut inferred = InferredServiceTimes::default();
     for server in &trace.servers {
-        let mut arrivals: Vec<Arrival> =
-            server.requests.iter().map(|it| (it.arrival, base.simulated_request(it))).collect();
+        let mut arrivals: Vec<Arrival> = server
+            .requests
+            .iter()
+            .map(|it| (it.arrival, RoutingPlan::simulated_request(it)))
+            .collect();
         let mut estimates = credit::estimate_execution_times(base, &server.requests, &arrivals);
 
         let mut groups = vec![SimilarRequests::default(); count];
