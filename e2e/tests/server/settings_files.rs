@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use crate::support::{KillOnDrop, kubeconfig_for, server_binary, start_etcd};
 
 /// A row for each of [`SLIPS`], and a column for each of [`files`]. With `.` both servers start,
-/// with `x` both refuse the file, and with `o` only this server does. The verdicts are those of
-/// kube-apiserver 1.34.3. From 1.36 it decodes the configuration of webhooks strictly too.
+/// with `x` both refuse the file, with `o` only ours does, and with `k` only kube-apiserver 1.34.3.
+/// By its source, kube-apiserver 1.37 agrees with this server in the last two cases.
 const VERDICTS: &str = "
     clean                       . . . . . . . . . . . . .
     repeated at the top         x x x x x x o x . . . . .
@@ -22,9 +22,9 @@ const VERDICTS: &str = "
     merged and overridden       x x x x x x o x . . . . .
     unknown at the top          x x x x x x o x . . . . .
     unknown inside              x x x x x x o x . . . . .
-    capital letter              x x x x x x o x x . . . .
+    capital letter              x x x x x x x x x . . . .
     wrong type                  x x x x x x x x x x x x x
-    null                        x x x . . x . x x . . . .
+    null                        x x x . . x k x x . . . .
     second document             . . . . . . . . . . . . .
     second document, JSON       x x x x x x x x x . . . .
 ";
@@ -152,7 +152,7 @@ fn files(folder: &Path) -> [SettingsFile; 13] {
             "--authorization-config=file",
             typed(
                 "AuthorizationConfiguration",
-                json!({ "authorizers": [{ "type": "RBAC", "name": "a" }] }),
+                json!({ "authorizers": [{ "type": "RBAC", "name": "rbac" }] }),
             ),
             ("type", "RBAC"),
         ),
@@ -236,7 +236,7 @@ fn the_verdicts_are_those_of_kube_apiserver() {
     let key = home.path().join("key");
     fs::write(&key, Command::new("openssl").arg("genrsa").output().unwrap().stdout).unwrap();
 
-    check("x", |folder, flags| {
+    check("xk", |folder, flags| {
         let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let required = format!(
             "--etcd-servers=http://{address} --secure-port={port} --bind-address=127.0.0.1 \
