@@ -2,6 +2,7 @@
 
 A test that has a server is isolated from its first fixture's setup to its last one's teardown, since fixtures that do
 not request the server run before and after it. A fixture of wider scope is isolated if all tests that share it are.
+While an `acting_as` block is open, everything is: an operator in it logs in on its own thread, at any time.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ import os
 import socket
 import tempfile
 from collections import defaultdict
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Generator, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import cached_property
@@ -29,6 +30,8 @@ from ._proxies import ProxyBypass
 from ._targets import Target
 
 if TYPE_CHECKING:
+    from ._targets import Place
+
     # pytest exports this type only from version 8.1 on.
     FixtureDef = Any
     Wrapper = Generator[None, Any, None]
@@ -51,6 +54,8 @@ class _Account:
     """An open `acting_as` block."""
 
     target: Target
+    # The same account for tests without a server. What they set for their own cluster must not reach the others.
+    bystanders: Target
     # The test's server when the block began. A test's server that starts later is not affected by the block.
     test_server: Target | None
 
@@ -103,7 +108,7 @@ class Isolation:
     @contextmanager
     def acting_as(self, kubeconfig: str, cache: str) -> Iterator[None]:
         """Sends new clients to another kubeconfig of a running server."""
-        account = _Account(Target(kubeconfig, cache), self._test_server)
+        account = _Account(Target(kubeconfig, cache), Target(kubeconfig, cache), self._test_server)
         self._accounts.append(account)
         try:
             self._isolate_steps()
@@ -204,17 +209,18 @@ class Isolation:
         target = self._user
         step = self._steps[-1] if self._steps else _Step(is_isolated=False)
         self._guard.shared_fixture = step.fixture.argname if step.is_shared else None
-        # An operator in a wider fixture's block logs in on its own thread, perhaps between two tests.
         if step.is_isolated or (self._accounts and not self._steps):
             self._no_server = self._no_server or Target(*self._placeholder)
             target = self._innermost_account() or self._test_server or self._session_server or self._no_server
+        elif self._accounts:
+            target = self._accounts[-1].bystanders
         if target is self._current:
             return
         if self._current is self._user:
             # What was set for the session's server stays set between tests, but is not the user's.
-            ours = self._session_server.state if self._session_server else {}
-            for environment in (os.environ, inherited()):
-                self._guard.own.learn({name: it for name, it in environment.items() if ours.get((None, name)) != it})
+            self._learn_clusters(ours=self._session_server.state if self._session_server else {})
+        elif any(self._current is account.bystanders for account in self._accounts):
+            self._learn_clusters(ours={(None, name): it for name, it in self._current.variables.items()})
         self._start_up.undo()
         target.replace(self._current)
         if self._current is self._session_server and target is self._user:
@@ -227,6 +233,10 @@ class Isolation:
             self._no_server = None
         else:
             self._start_up.apply()
+
+    def _learn_clusters(self, ours: Mapping[Place, object]) -> None:
+        for environment in (os.environ, inherited()):
+            self._guard.own.learn({name: it for name, it in environment.items() if ours.get((None, name)) != it})
 
     @cached_property
     def _directory(self) -> Path:

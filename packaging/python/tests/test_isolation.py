@@ -507,6 +507,49 @@ def test_what_is_set_for_the_sessions_server_stays_set(project: Project) -> None
     assert project.requests() == []
 
 
+OPEN_BLOCK = """
+        @pytest.fixture(scope="class")
+        def operator(apiserver_session):
+            with apiserver_session.acting_as("default", "default"):
+                yield
+"""
+
+
+def test_a_block_stays_in_force_during_a_test_without_a_server(project: Project) -> None:
+    result = project.run(f"""{OPEN_BLOCK}
+        own = clients.official()
+        class TestInTheBlock:
+            def test_first(self, operator): pass
+            @pytest.mark.parametrize("name", clients.ALL)
+            def test_logs_in(self, name):
+                with pytest.raises(Exception, match="system:serviceaccount:default:default"): clients.ALL[name]()(name)
+            def test_own_cluster(self): own("inside")
+        def test_own_cluster(): own("after")
+    """)
+    result.assert_outcomes(passed=len(clients.ALL) + 2, failed=1)
+    result.stdout.fnmatch_lines([f"*{REFUSED}", "FAILED *TestInTheBlock::test_own_cluster*"])
+    assert project.created() == {"after"}
+
+
+def test_a_cluster_that_a_test_without_a_server_sets_in_a_block_stays_its_own(project: Project) -> None:
+    # The guard does not know this file at first.
+    (project.pytester.path / ".kube/config").rename(project.pytester.path / "elsewhere")
+    result = project.run(f"""{OPEN_BLOCK}
+        built = []
+        class TestInTheBlock:
+            def test_first(self, operator): pass
+            def test_without_a_server(self):
+                os.environ["KUBECONFIG"] = os.path.abspath("elsewhere")
+                built.append(clients.lightkube())
+            def test_new_client(self, operator):
+                with pytest.raises(Exception, match="system:serviceaccount:default:default"): clients.lightkube()("a")
+            def test_kept_client(self, operator): built[0]("b")
+    """)
+    result.assert_outcomes(passed=3, failed=1)
+    result.stdout.fnmatch_lines([f"*{REFUSED}"])
+    assert project.requests() == []
+
+
 def test_a_shared_fixture_that_reaches_the_users_cluster_is_reported(project: Project) -> None:
     result = project.run("""
         @pytest.fixture(scope="module", autouse=True)
