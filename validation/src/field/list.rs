@@ -54,6 +54,18 @@ impl ErrorList {
         }
     }
 
+    /// Like [`Self::push_invalid`], for the `key` of a map. A key without a `value` may be what a
+    /// comma has left of a password, as in `{a: pa,ss!}`, so its errors are private.
+    pub fn push_invalid_key(
+        &mut self,
+        path: &impl fmt::Display,
+        (key, value): (&str, &str),
+        messages: Vec<String>,
+    ) {
+        let errors = messages.into_iter().map(|it| Error::invalid(path, key, Detail::rule(it)));
+        self.extend(errors.map(|error| Error { is_private: value.is_empty(), ..error }));
+    }
+
     /// Whether there are no errors.
     #[must_use]
     pub fn is_empty(&self) -> bool {

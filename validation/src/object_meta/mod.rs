@@ -154,7 +154,7 @@ pub(crate) fn validate_names(metadata: &Metadata<'_>, rule: NameRule) -> ErrorLi
 
 fn validate_labels(errors: &mut ErrorList, metadata: &Metadata<'_>, path: &PathRef<'_>) {
     for (key, value) in metadata.labels.iter() {
-        errors.push_invalid(path, key, format::qualified_name(key));
+        errors.push_invalid_key(path, (key, value), format::qualified_name(key));
         errors.push_invalid(path, value, format::label_value(value));
     }
 }
@@ -162,7 +162,7 @@ fn validate_labels(errors: &mut ErrorList, metadata: &Metadata<'_>, path: &PathR
 fn validate_annotations(errors: &mut ErrorList, metadata: &Metadata<'_>, path: &PathRef<'_>) {
     let mut bytes = 0;
     for (key, value) in metadata.annotations.iter() {
-        errors.push_invalid(path, key, format::qualified_name(&lowercase(key)));
+        errors.push_invalid_key(path, (key, value), format::qualified_name(&lowercase(key)));
         bytes += key.len() + value.len();
     }
     if bytes > ANNOTATIONS_BYTES_MAX {

@@ -383,8 +383,8 @@ fn percent(value: &Value) -> Option<i64> {
 pub(crate) fn labels(errors: &mut ErrorList, object: &Value, path: &Path, field: &str) {
     let path = path.child(field);
     for (key, value) in object.entries(field) {
-        errors.push_invalid(&path, key, format::qualified_name(key));
         let value = value.as_text();
+        errors.push_invalid_key(&path, (key, value), format::qualified_name(key));
         errors.push_invalid(&path, value, format::label_value(value));
     }
 }
@@ -392,8 +392,9 @@ pub(crate) fn labels(errors: &mut ErrorList, object: &Value, path: &Path, field:
 /// Validates the keys and the total size. Upstream: `ValidateAnnotations`.
 pub(crate) fn annotations(errors: &mut ErrorList, object: &Value, path: &Path, field: &str) {
     let path = path.child(field);
-    for (key, _) in object.entries(field) {
-        errors.push_invalid(&path, key, format::qualified_name(&key.to_lowercase()));
+    for (key, value) in object.entries(field) {
+        let reasons = format::qualified_name(&key.to_lowercase());
+        errors.push_invalid_key(&path, (key, value.as_text()), reasons);
     }
     let size = |(key, value): (&String, &Value)| key.len() + value.as_str().map_or(0, str::len);
     if object.entries(field).map(size).sum::<usize>() > ANNOTATIONS_BYTES_MAX {
