@@ -244,11 +244,14 @@ impl Status {
         Self { is_private: true, ..self }
     }
 
-    /// Whether a command must print the loggable summary in place of the message.
+    /// What a command may print: the message, or the loggable summary if that may quote too much.
     #[must_use]
-    pub fn has_private_message(&self) -> bool {
+    pub fn printable(&self) -> String {
         let mut causes = self.details.iter().flat_map(|details| &details.causes);
-        self.is_private || causes.any(|it| it.is_private) || may_hold_password(&self.message)
+        if self.is_private || causes.any(|it| it.is_private) || may_hold_password(&self.message) {
+            return self.loggable_summary();
+        }
+        self.message.clone()
     }
 
     /// Judges the keys in the loggable cause of [`Self::invalid`] by the invalid object. Only the

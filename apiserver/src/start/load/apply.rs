@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use http::header::{CONTENT_TYPE, USER_AGENT};
-use http::{Method, Request, Response};
+use http::{Method, Request};
 use http_body_util::BodyExt as _;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
@@ -200,7 +200,7 @@ impl<'a> ManifestLoader<'a> {
             return Ok(Bytes::new());
         }
 
-        self.serve(request).await.into_body(self.catalog, manifest, action)
+        self.serve(request).await.into_body(manifest, action)
     }
 
     /// Passes a request through the server's filters.
@@ -212,7 +212,7 @@ impl<'a> ManifestLoader<'a> {
         Box::pin(async move {
             let (head, body) = service.serve(request, connection).boxed().await.into_parts();
             let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
-            LoadResponse(Response::from_parts(head, body))
+            LoadResponse { server: service.0, head, body }
         })
     }
 

@@ -63,7 +63,7 @@ async fn apply_concurrently(
         while running.len() >= running_max
             || running.iter().any(|earlier| earlier.manifest.name() == manifest.name())
         {
-            finish_oldest(loader, &mut running).await?;
+            finish_oldest(&mut running).await?;
         }
 
         match loader.build_request(manifest, ManifestAction::Write) {
@@ -74,34 +74,28 @@ async fn apply_concurrently(
                 running.push_back(RunningApply { manifest, grant, response });
             }
             Err(cause) => {
-                finish_all(loader, &mut running).await?;
+                finish_all(&mut running).await?;
                 return Err(manifest.location.error(cause));
             }
         }
     }
-    finish_all(loader, &mut running).await
+    finish_all(&mut running).await
 }
 
-async fn finish_all(
-    loader: &ManifestLoader<'_>,
-    running: &mut VecDeque<RunningApply<'_>>,
-) -> Result<(), ManifestError> {
+async fn finish_all(running: &mut VecDeque<RunningApply<'_>>) -> Result<(), ManifestError> {
     while !running.is_empty() {
-        finish_oldest(loader, running).await?;
+        finish_oldest(running).await?;
     }
     Ok(())
 }
 
-async fn finish_oldest(
-    loader: &ManifestLoader<'_>,
-    running: &mut VecDeque<RunningApply<'_>>,
-) -> Result<(), ManifestError> {
+async fn finish_oldest(running: &mut VecDeque<RunningApply<'_>>) -> Result<(), ManifestError> {
     let Some(RunningApply { manifest, grant, response }) = running.pop_front() else {
         return Ok(());
     };
     grant.send_replace(true);
     let response =
         response.await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
-    let outcome = response.into_body(loader.catalog, manifest, ManifestAction::Write);
+    let outcome = response.into_body(manifest, ManifestAction::Write);
     outcome.map(drop).map_err(|cause| manifest.location.error(cause))
 }

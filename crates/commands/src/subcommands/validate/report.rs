@@ -116,9 +116,8 @@ impl Problem {
     /// Chooses the wording to print. This comes last, because the server's wording tells problems
     /// apart, and finds their lines.
     pub(super) fn choose_wording(&mut self) {
-        if let Some((field, message)) = self.loggable.take() {
-            self.field = field;
-            self.message = message;
+        if let Some(loggable) = self.loggable.take() {
+            (self.field, self.message) = loggable;
         } else if may_hold_password(&self.message) {
             HIDDEN_MESSAGE.clone_into(&mut self.message);
         }
