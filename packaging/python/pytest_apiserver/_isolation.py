@@ -115,6 +115,9 @@ class Isolation:
             yield
         finally:
             self._accounts.remove(account)
+            # A fixture that outlives the block may have sent clients away from the user's cluster meanwhile.
+            outer = self._accounts[-1].bystanders if self._accounts else self._user
+            outer.state.update(account.bystanders.changes())
             self._aim()
 
     @contextmanager

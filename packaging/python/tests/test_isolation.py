@@ -550,6 +550,19 @@ def test_a_cluster_that_a_test_without_a_server_sets_in_a_block_stays_its_own(pr
     assert project.requests() == []
 
 
+def test_what_a_fixture_without_a_server_sets_in_a_block_outlives_it(project: Project) -> None:
+    project.run(f"""{OPEN_BLOCK}
+        from kubernetes import client, config
+        config.load_kube_config()
+        @pytest.fixture(scope="session")
+        def fake(): client.Configuration.set_default(client.Configuration(host="https://fake.test"))
+        class TestInTheBlock:
+            def test_first(self, operator): pass
+            def test_without_a_server(self, fake): pass
+        def test_after(fake): assert client.Configuration.get_default_copy().host == "https://fake.test"
+    """).assert_outcomes(passed=3)
+
+
 def test_a_shared_fixture_that_reaches_the_users_cluster_is_reported(project: Project) -> None:
     result = project.run("""
         @pytest.fixture(scope="module", autouse=True)
