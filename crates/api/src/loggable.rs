@@ -107,12 +107,7 @@ pub fn shown_problem(problem: &str, object: &Value) -> String {
 #[must_use]
 pub fn expectation(mismatch: &Mismatch) -> String {
     let expected = match mismatch {
-        Mismatch::Type { expected, .. } => match expected.as_str() {
-            go_type if go_type.ends_with("uint8") => "base64",
-            go_type if go_type.starts_with("[]") => "a list",
-            go_type if go_type.starts_with("map[") => "a map",
-            go_type => go_type,
-        },
+        Mismatch::Type { plainly, .. } => plainly,
         Mismatch::Bytes(_) => "base64",
         Mismatch::Quantity(_) => "a quantity, such as 500m or 2Gi",
         Mismatch::Time(_) => "a time in RFC 3339",

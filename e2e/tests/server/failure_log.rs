@@ -269,7 +269,7 @@ fn errors_that_quote_a_value_are_logged_without_it() {
         [
             "422 create secrets a data: FieldValueInvalid: a valid config key",
             "400 create secrets expected kind Secret and apiVersion v1",
-            "422 patch secrets s type: expected v1.SecretType",
+            "422 patch secrets s type: expected string",
             "422 patch jobs.batch j spec.template: FieldValueInvalid: field is immutable",
             "422 create configmaps a metadata.labels: FieldValueInvalid: must be no more than 63 bytes",
             "422 create widgets.example.com a spec.word: FieldValueInvalid: failed rule: self == 'ok'",

@@ -152,6 +152,33 @@ fn validate_prints_a_pattern_unchanged_and_no_value_of_the_wrong_format() {
 }
 
 #[test]
+fn a_slip_in_a_custom_resource_or_its_pattern_is_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Memory);
+    let named = json!({ "type": "object", "properties": { "name": { "type": "string" } } });
+    let load = |pattern: &str, field: &str, value: serde_json::Value| {
+        let properties = json!({ "owner": named, "users": { "type": "array", "items": named },
+            "url": { "type": "string", "pattern": pattern } });
+        let schema = json!({ "type": "object", "properties": properties });
+        let definition = crd("widgets", "Widget", &[crd_version("v1", &schema)]);
+        let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
+            "metadata": { "name": "a" }, field: value });
+        fs::write(folder.path().join("a"), format!("{definition}\n{widget}")).unwrap();
+        launch.run_to_end(&["run", "--load=a", "--", "true"]).unwrap().stderr
+    };
+
+    for (pattern, field, value, cause) in [
+        ("a", "users", json!({ "name": "é" }), "users: expected a list"),
+        ("a", "users", json!(["é"]), "users[0]: expected a map"),
+        ("a", "owner", json!([{ "name": "é" }]), "owner: expected a map"),
+        ("^(?!http://)", "url", json!("é"), "unsupported Perl syntax"),
+    ] {
+        let log = load(pattern, field, value);
+        assert!(log.contains(cause), "{log}");
+    }
+}
+
+#[test]
 fn load_names_the_policy_that_objects_to_a_secret_without_its_message() {
     let folder = tempfile::tempdir().unwrap();
     let policy = "apiVersion: admissionregistration.k8s.io/v1

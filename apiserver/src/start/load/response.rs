@@ -54,12 +54,16 @@ impl LoadResponse {
     /// The field that does not decode, or else the unknown fields. The log's own cause names none in
     /// a Secret or in a large object.
     fn decoding_fault(&self, manifest: &Manifest) -> Option<String> {
-        if !matches!(self.head.status.as_u16(), 400 | 422 | 500) {
-            return None;
-        }
+        let code = Some(self.head.status.as_u16()).filter(|it| matches!(it, 400 | 422 | 500))?;
         let served = self.server.registry.catalog.now();
         let resource = served.resources.of_kind(manifest.api_version(), manifest.kind())?;
         let object = &manifest.object;
+        // An apply also fails for a wrong type in a custom resource. Decoding does not notice that,
+        // and takes what lies below the field for unknown.
+        if let (500, Some(mismatch)) = (code, loggable::shown_mismatch(resource.type_def(), object))
+        {
+            return Some(mismatch);
+        }
         let problems = match resource.decode(object.clone().into()) {
             Ok(decoded) => decoded.problems,
             Err(why) => return Some(why.without_values(resource.type_def(), object)),

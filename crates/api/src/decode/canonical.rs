@@ -44,6 +44,8 @@ pub enum Mismatch {
         place: String,
         /// The expected Go type.
         expected: String,
+        /// The same in words that need no knowledge of Go's named types, such as `a map`.
+        plainly: String,
     },
     /// An invalid quantity.
     #[error(transparent)]
@@ -123,6 +125,7 @@ impl<'s> Decoder<'s> {
                 found: format!("more than {STRUCTS_MAX} objects"),
                 place: "values".to_owned(),
                 expected: type_def.qualified_name().to_string(),
+                plainly: "fewer objects".to_owned(),
             });
         }
 
@@ -130,7 +133,7 @@ impl<'s> Decoder<'s> {
             Tree::Object(members) => members,
             Tree::Null => return Ok(type_def.zero()),
             other => {
-                self.save(self.mismatch(&other, type_def.qualified_name()));
+                self.save(self.mismatch(&other, type_def.qualified_name(), "a map"));
                 return Ok(Value::Null);
             }
         };
@@ -229,7 +232,7 @@ impl<'s> Decoder<'s> {
             };
             if byte.is_none() {
                 let (place, _) = self.place();
-                self.save(mismatch_at(place, number, "uint8".to_owned()));
+                self.save(mismatch_at(place, number, "uint8".to_owned(), "base64"));
             }
             read.push(byte.unwrap_or_default());
         }
@@ -292,7 +295,14 @@ impl<'s> Decoder<'s> {
             return Ok(read);
         }
 
-        let mismatch = self.mismatch(tree, go_names::of_shape(shape));
+        let go_type = go_names::of_shape(shape);
+        let plainly = match shape {
+            Shape::Bytes => "base64",
+            Shape::List(_) => "a list",
+            Shape::Map(_) => "a map",
+            _ => &go_type,
+        };
+        let mismatch = self.mismatch(tree, go_type.clone(), plainly);
         if matches!(shape, Shape::Time | Shape::MicroTime | Shape::IntOrString) {
             return Err(mismatch);
         }
@@ -340,9 +350,9 @@ impl<'s> Decoder<'s> {
     }
 
     /// A type mismatch. The expected type is the field's declared Go type, or else `of_shape`.
-    fn mismatch(&self, found: &Tree, of_shape: String) -> Mismatch {
+    fn mismatch(&self, found: &Tree, of_shape: String, plainly: &str) -> Mismatch {
         let (place, declared) = self.place();
-        mismatch_at(place, found, declared.map_or(of_shape, str::to_owned))
+        mismatch_at(place, found, declared.map_or(of_shape, str::to_owned), plainly)
     }
 
     /// The current path as Go's errors show it, and the Go type declared at that path, if known.
@@ -374,12 +384,12 @@ impl<'s> Decoder<'s> {
     }
 }
 
-fn mismatch_at(place: String, found: &Tree, expected: String) -> Mismatch {
+fn mismatch_at(place: String, found: &Tree, expected: String, plainly: &str) -> Mismatch {
     let found = match found {
         Tree::Number(number) if is_number(&expected) => format!("number {number}"),
         other => other.kind().to_owned(),
     };
-    Mismatch::Type { found, place, expected }
+    Mismatch::Type { found, place, expected, plainly: plainly.to_owned() }
 }
 
 /// Whether a Go type is numeric. Go's error shows the rejected number only for such a type.

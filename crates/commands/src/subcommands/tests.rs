@@ -133,7 +133,7 @@ fn unknown_kinds_and_malformed_documents_are_errors() {
     assert_eq!(lines[0], "-:1: Thing: no matches for kind \"Thing\" in version \"example.com/v1\"");
     assert!(lines[1].starts_with("-:4: yaml: "), "{lines:#?}");
     assert_eq!(lines[2], "-:6: an object is needed, not a value of type array");
-    assert_eq!(lines[3], "-:10: FlowSchema: spec: expected v1.FlowSchemaSpec");
+    assert_eq!(lines[3], "-:10: FlowSchema: spec: expected a map");
     let findings = run(&["validate", "-f", "does/not/exist.yaml"], "").unwrap();
     assert!(findings.text.starts_with("does/not/exist.yaml: "), "{}", findings.text);
     assert!(!findings.ok);

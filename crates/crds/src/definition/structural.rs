@@ -5,7 +5,7 @@
 use api::json::Fields;
 use expressions::pattern::Pattern;
 use serde_json::Value;
-use validation::field::{Error, ErrorList, Path};
+use validation::field::{Detail, Error, ErrorList, Path};
 
 /// The position of a schema in its parent.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -216,7 +216,7 @@ fn check_value_validation(
         && let Err(error) = Pattern::compile(pattern)
     {
         let detail = format!("must be a valid regular expression, but isn't: {error}");
-        errors.push(Error::invalid(&path.child("pattern"), pattern, detail));
+        errors.push(Error::invalid(&path.child("pattern"), pattern, Detail::rule(detail)));
     }
 }
 
