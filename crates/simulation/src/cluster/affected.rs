@@ -144,6 +144,8 @@ fn overlooks_change(other: &Object, changed: &Object, is_removed: bool) -> bool 
         // The pod's new labels have left the selector.
         (Resource::Budget, Resource::Pod) => !other.selects(changed),
         (Resource::StatefulSet, Resource::Revision) => is_removed,
+        // It watches no claims, but a pod may be waiting for one to go.
+        (Resource::StatefulSet, Resource::Claim) => changed.is_deleted && !is_removed,
         _ => false,
     }
 }
@@ -191,7 +193,8 @@ fn add_dependents<'a>(
             );
         }
         Resource::ReplicaSet | Resource::Revision if owner.is_none() => {
-            found.extend(cluster.selecting(object));
+            let may_adopt = |other: &&Object| other.id.resource != Resource::Budget;
+            found.extend(cluster.selecting(object).filter(may_adopt));
         }
         Resource::Service => found.extend(cluster.get(Resource::Endpoints, namespace, name)),
         Resource::Endpoints => found.extend(cluster.get(Resource::Service, namespace, name)),

@@ -42,8 +42,10 @@ pub(crate) fn stamp(pass: &ReconcilePass<'_>, status: &mut Value) {
         }
     }
 
-    // A pod's status as a whole is the kubelet's, which finds a new image by this field.
-    if resource != Resource::Pod || pass.program == Program::Kubelet {
+    // A pod's status as a whole is the kubelet's, which finds a new image by this field. Only
+    // the pod garbage collector stamps it too, when it ends the pod.
+    let ends_pod = !object.has_ended && status.text("phase") == "Failed";
+    if resource != Resource::Pod || pass.program == Program::Kubelet || ends_pod {
         status.set(FIELD, object.generation());
     }
 }

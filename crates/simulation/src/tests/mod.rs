@@ -21,6 +21,7 @@ mod restarts;
 mod scale;
 mod spec_changes;
 mod spec_errors;
+mod stateful_sets;
 mod statuses;
 mod timed;
 mod volumes;
@@ -40,6 +41,7 @@ use crate::nodes::node::LEASES;
 use crate::reconcile::bounds::{PLAN_MAX, units};
 use crate::reconcile::{Memory, Recorded, Refusal, Run};
 use crate::scheduler::{Offer, Round};
+use crate::workloads::daemon_set;
 use crate::{CONTROLLERS, Cluster, Id, Millis, Program, Resource, Verb, Write, new_node, time};
 
 /// A work queue key: an object, and the index of a controller in `CONTROLLERS`.
@@ -166,6 +168,12 @@ impl ClusterModel {
         }
         object["metadata"]["generation"] =
             (old.generation() + i64::from(object["spec"] != *old.spec())).into();
+        if let Some(count) = old.annotation(daemon_set::GENERATION)
+            && object["spec"]["template"] != old.spec()["template"]
+        {
+            let count = count.parse::<i64>().unwrap() + 1;
+            object["metadata"]["annotations"].set(daemon_set::GENERATION, count.to_string());
+        }
         self.store(id, object);
     }
 

@@ -8,7 +8,7 @@ use crate::cluster::object::number;
 use crate::reconcile::conditions;
 use crate::{CONTROLLERS, Id, Resource, Verb};
 
-fn settled(resource: Resource, spec: Value, rules: &str) -> (ClusterModel, Id) {
+pub(super) fn settled(resource: Resource, spec: Value, rules: &str) -> (ClusterModel, Id) {
     let mut model = ClusterModel::new(0);
     model.cluster.rules = rules.parse().unwrap();
     let id = model.add_workload(resource, spec);
@@ -17,11 +17,11 @@ fn settled(resource: Resource, spec: Value, rules: &str) -> (ClusterModel, Id) {
 }
 
 impl ClusterModel {
-    fn counts<const N: usize>(&self, id: &Id, fields: [&str; N]) -> [i64; N] {
+    pub(super) fn counts<const N: usize>(&self, id: &Id, fields: [&str; N]) -> [i64; N] {
         fields.map(|field| number(self.status(id), field))
     }
 
-    fn first(&self, resource: Resource) -> Id {
+    pub(super) fn first(&self, resource: Resource) -> Id {
         self.cluster.ids(resource).remove(0)
     }
 }
@@ -155,6 +155,85 @@ fn a_budget_warns_and_keeps_its_counts_if_an_owner_has_no_scale() {
 }
 
 #[test]
+fn a_budget_keeps_its_counts_without_a_warning_if_an_owner_is_gone() {
+    let (mut model, set) = settled(Resource::ReplicaSet, json!({}), "ready stops in 20s");
+    let spec = json!({ "selector": { "matchLabels": { "app": "a" } }, "minAvailable": "100%" });
+    let budget = model.add(Resource::Budget, "a", &spec);
+    model.wait(1000);
+    let pod = model.first(Resource::Pod);
+    model.delete(&set, false);
+    model.delete(&pod, true);
+    model.wait(1000);
+
+    assert_eq!(model.counts(&budget, ["expectedPods", "desiredHealthy", "currentHealthy"]), [1; 3]);
+    let condition = conditions::find(model.status(&budget), "DisruptionAllowed");
+    assert_eq!(condition["message"], format!("found no controllers for pod {:?}", pod.name));
+    assert_eq!(model.event_messages("CalculateExpectedPodCountFailed"), [""; 0]);
+}
+
+#[test]
+fn a_budget_does_not_watch_a_replica_set_with_its_labels() {
+    let (mut model, set) = settled(Resource::ReplicaSet, json!({}), "");
+    model.edit(&set, |it| it["metadata"].set("labels", json!({ "app": "a" })));
+    let spec = json!({ "selector": { "matchLabels": { "app": "a" } }, "minAvailable": 1 });
+    let budget = model.add(Resource::Budget, "a", &spec);
+    model.wait(1000);
+
+    model.admission = |request| request.verb != Verb::Create;
+    model.edit(&model.first(Resource::Pod), |pod| pod["metadata"]["labels"].set("app", "debug"));
+    model.wait(1000);
+    assert_eq!(model.counts(&set, ["replicas"]), [0]);
+    assert_eq!(model.counts(&budget, ["currentHealthy"]), [1]);
+}
+
+#[test]
+fn a_daemon_set_takes_a_pod_of_its_template_generation_for_updated() {
+    let (mut model, set) = settled(Resource::DaemonSet, json!({}), "");
+    let pods = model.cluster.ids(Resource::Pod);
+    let first_annotations = model.cluster.object(&set).unwrap().metadata()["annotations"].clone();
+    // As if it were created again with another template.
+    model.set_image(&set, "new");
+    model.edit(&set, |it| it["metadata"].set("annotations", first_annotations));
+    model.settle(&|_| ());
+    assert_eq!(model.counts(&set, ["updatedNumberScheduled"]), [4]);
+    assert_eq!(model.cluster.ids(Resource::Pod), pods);
+}
+
+#[test]
+fn the_pod_garbage_collector_stamps_the_pod_that_it_ends() {
+    let spec = json!({ "template": { "spec": { "nodeSelector": { "no": "node" } } } });
+    let (mut model, _) = settled(Resource::ReplicaSet, spec, "");
+    let pod = model.first(Resource::Pod);
+    model.edit(&pod, |it| it["metadata"].set("finalizers", json!(["example.com/hold"])));
+    model.delete(&pod, true);
+    model.wait(1000);
+    assert_eq!(model.status(&pod)["phase"], "Failed");
+    assert_eq!(model.counts(&pod, ["observedGeneration"]), [1]);
+}
+
+#[test]
+fn a_job_that_is_being_deleted_stays_active_unless_it_is_replaced() {
+    for (policy, jobs) in [("Forbid", 1), ("Replace", 2)] {
+        let mut model = ClusterModel::new(0);
+        model.cluster.rules = "ready".parse().unwrap();
+        let pod =
+            json!({ "restartPolicy": "Never", "containers": [{ "name": "c", "image": "0" }] });
+        let spec = json!({ "schedule": "* * * * *", "concurrencyPolicy": policy,
+            "jobTemplate": { "spec": { "template": { "spec": pod } } } });
+        let cron_job = model.add(Resource::CronJob, "a", &spec);
+        model.wait(65_000);
+        let job = model.first(Resource::Job);
+        model.edit(&job, |it| it["metadata"].set("finalizers", json!(["example.com/hold"])));
+        model.delete(&job, false);
+        model.wait(60_000);
+
+        let all = model.cluster.ids(Resource::Job);
+        let active = model.status(&cron_job).items("active").iter().map(|it| it.text("name"));
+        assert_eq!((all.len(), Vec::from_iter(active)), (jobs, vec![&*all[jobs - 1].name]));
+    }
+}
+
+#[test]
 fn pods_that_fail_together_are_not_replaced_before_all_are_counted() {
     for seed in 0..20 {
         let mut model = ClusterModel::new(seed);
@@ -252,6 +331,45 @@ fn a_deleted_job_can_complete_and_does_not_count_the_pods_that_go_with_it() {
     model.settle(&|_| ());
     assert_eq!(model.counts(&job, ["succeeded", "failed"]), [1, 0]);
     assert!(conditions::is_true(model.status(&job), "Complete"));
+}
+
+#[test]
+fn a_pod_that_terminates_on_a_deselected_node_holds_up_a_rollout() {
+    let spec =
+        json!({ "template": { "spec": { "nodeSelector": { "kubernetes.io/os": "linux" } } } });
+    let (mut model, set) = settled(Resource::DaemonSet, spec, "ready stops in 20s");
+    let node = model.first(Resource::Node);
+    model.edit(&node, |it| it["metadata"]["labels"].set("kubernetes.io/os", "other"));
+    model.wait(1000);
+    model.set_image(&set, "new");
+    model.wait(1000);
+    assert_eq!(model.count_pods(|pod| pod.is_deleted), 1);
+
+    model.settle(&|_| ());
+    assert_eq!(model.counts(&set, ["updatedNumberScheduled"]), [3]);
+}
+
+#[test]
+fn a_paused_deployment_does_not_report_a_refused_pod() {
+    let (mut model, id) = settled(Resource::Deployment, json!({}), "");
+    model.admission = |request| request.verb != Verb::Create;
+    for is_paused in [true, false] {
+        model.edit(&id, |it| it["spec"].set("paused", is_paused));
+        model.edit(&id, |it| it["spec"].set("replicas", 2));
+        model.wait(1000);
+        assert_eq!(conditions::is_true(model.status(&id), "ReplicaFailure"), !is_paused);
+    }
+}
+
+#[test]
+fn a_deleted_deployment_still_passes_on_its_min_ready_seconds() {
+    let (mut model, id) = settled(Resource::Deployment, json!({}), "");
+    model.edit(&id, |it| it["metadata"].set("finalizers", json!(["example.com/hold"])));
+    model.delete(&id, false);
+    model.edit(&id, |it| it["spec"].set("minReadySeconds", 1));
+    model.settle(&|_| ());
+    let set = model.cluster.object(&model.first(Resource::ReplicaSet)).unwrap();
+    assert_eq!(set.spec()["minReadySeconds"], 1);
 }
 
 #[test]

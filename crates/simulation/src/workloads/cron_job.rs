@@ -22,10 +22,14 @@ pub(crate) const ACTIVE_MAX: usize = ENDED_MAX / 10;
 /// Upstream: `ControllerV2.syncCronJob`.
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let cron_job = pass.object;
-    let jobs = pass.cluster.owned(Resource::Job, cron_job).filter(|job| !job.is_deleted);
-    let (ended, mut active): (Vec<_>, Vec<_>) =
+    let jobs = pass.cluster.owned(Resource::Job, cron_job);
+    let (mut ended, mut active): (Vec<_>, Vec<_>) =
         jobs.partition(|job| job::finished_condition(job).is_some());
-    active.retain(|job| job.annotation(SCHEDULED).is_some());
+    ended.retain(|job| !job.is_deleted);
+    // A Job that is being deleted stays active, unless it was replaced.
+    let listed = cron_job.status().items("active");
+    let is_listed = |job: &Object| listed.iter().any(|it| it.text("uid") == job.uid());
+    active.retain(|job| job.annotation(SCHEDULED).is_some() && (!job.is_deleted || is_listed(job)));
     let mut status = json!({
         "active": Value::from_iter(active.iter().map(|job| job.reference())),
         "lastScheduleTime": cron_job.status()["lastScheduleTime"],
@@ -35,6 +39,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     status.set("lastSuccessfulTime", successes.filter_map(Value::as_str).max());
     if let Some(time) = due_schedule_time(pass).filter(|time| start_job(pass, *time, &active)) {
         status.set("lastScheduleTime", time::format(time));
+        if cron_job.spec().text("concurrencyPolicy") == "Replace" {
+            status.set("active", json!([]));
+        }
     }
     pass.plan.skips_status_on_failure = true;
     // Delete an old Job only after the status has recorded its run, or it would be started again.

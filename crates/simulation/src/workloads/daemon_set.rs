@@ -11,6 +11,10 @@ use crate::scheduler::placement::{BLOCKING, NodeConstraints, REQUIRED};
 use crate::workloads::revisions::{self, POD_LABEL, RevisionHistory, next_to_replace};
 use crate::{Millis, ReconcilePass};
 
+/// The annotation in which the server counts the changes of the template, and a pod's copy of it.
+pub(crate) const GENERATION: &str = "deprecated.daemonset.template.generation";
+const GENERATION_LABEL: &str = "pod-template-generation";
+
 /// The taints `node.kubernetes.io/…` that every daemon tolerates.
 const TOLERATED: [(&str, &str); 6] = [
     ("not-ready", "NoExecute"),
@@ -43,7 +47,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let hash = history.latest.labels().text(POD_LABEL);
     let daemon = new_daemon_pod(pass, hash);
     let demands = NodeConstraints::of(daemon.member("spec"), pass.cluster.features);
-    let is_updated = |pod: &Object| revisions::of_pod(pod) == hash;
+    let is_updated = |pod: &Object| is_updated(set, hash, pod);
     let rolls = set.spec()["updateStrategy"]["type"] == "RollingUpdate";
     let surges = rolls && rolling_update_limit(set, "maxSurge", 1) > 0;
 
@@ -128,8 +132,10 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             }
         }
     } else if rolls {
+        // A node that should have no pod counts as unavailable until its pod is gone.
+        let with_pods = desired + count(by_node.keys(), |_| true);
         let unavailable =
-            desired - available + count(&untolerated, |pod| !pass.is_available(pod, set));
+            with_pods - available - count(&untolerated, |pod| pass.is_available(pod, set));
         let spare = rolling_update_limit(set, "maxUnavailable", desired).max(1) - unavailable;
         outdated.extend(leaving);
         for pod in next_to_replace(pass, outdated, spare) {
@@ -141,6 +147,13 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
 
     let status = status(pass, &pods, &nodes, hash);
     pass.set_status(status);
+}
+
+/// The generation alone suffices, so a DaemonSet that is created again can take the orphaned pods of
+/// another template for its own. Upstream: `IsPodUpdated`.
+fn is_updated(set: &Object, hash: &str, pod: &Object) -> bool {
+    let generation = pod.labels().text(GENERATION_LABEL);
+    revisions::of_pod(pod) == hash || set.annotation(GENERATION) == Some(generation)
 }
 
 /// Sorts bound pods first, and then the oldest. Times are in whole seconds, so pods of several
@@ -166,7 +179,7 @@ fn status(pass: &mut ReconcilePass<'_>, pods: &[&Object], nodes: &[&Object], has
     json!({
         "desiredNumberScheduled": nodes.len(),
         "currentNumberScheduled": scheduled.len(),
-        "updatedNumberScheduled": count(&scheduled, |pod| revisions::of_pod(pod) == hash),
+        "updatedNumberScheduled": count(&scheduled, |pod| is_updated(set, hash, pod)),
         "numberMisscheduled": misscheduled,
         "numberReady": count(&scheduled, |pod| pod.is_ready()),
         "numberAvailable": available,
@@ -199,7 +212,7 @@ fn delete_outdated_if_replaced(
     let PodsOnNode { oldest, second: Some(second) } = residents else { return false };
     // After a rollback, the updated pod is the older one.
     let (updated, outdated) =
-        if revisions::of_pod(oldest) == hash { (oldest, second) } else { (second, oldest) };
+        if is_updated(pass.object, hash, oldest) { (oldest, second) } else { (second, oldest) };
     let is_needed = outdated.is_ready() && !pass.is_available(updated, pass.object);
     if !is_needed {
         pass.delete_pod(outdated);
@@ -212,10 +225,7 @@ fn new_daemon_pod(pass: &ReconcilePass<'_>, hash: &str) -> Value {
     let mut pod = pass.new_pod(pass.object.spec().member("template"));
     let labels = pod["metadata"].ensure("labels");
     labels.set(POD_LABEL, hash);
-    labels.set(
-        "pod-template-generation",
-        pass.object.annotation("deprecated.daemonset.template.generation").unwrap_or("1"),
-    );
+    labels.set(GENERATION_LABEL, pass.object.annotation(GENERATION).unwrap_or("1"));
     let spec = pod.ensure("spec");
     for (taint, effect) in TOLERATED
         .into_iter()

@@ -42,9 +42,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         _ => expected_pod_count(pass.cluster, &pods),
     };
     if scale.is_none()
-        && let Some(owner) = owner_without_scale(pass.cluster, &pods)
+        && let Some(why) = report_missing_scale(pass, &pods)
     {
-        return report_missing_scale(pass, owner);
+        return keep_counts(pass, &why);
     }
     let mut owners = pods.iter().filter_map(|pod| pod.controller());
     pass.warn_not_simulated_if(
@@ -80,22 +80,33 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     pass.set_status(status);
 }
 
-/// The kind of an existing built-in owner of these pods that has no scale, such as a DaemonSet.
-fn owner_without_scale(cluster: &Cluster, pods: &[&Object]) -> Option<Resource> {
-    let owners = pods.iter().filter_map(|pod| cluster.controller_of(pod));
-    owners.map(|owner| owner.id.resource).find(|resource| !resource.has_scale())
+/// Says why a built-in owner of these pods has no scale: it is gone, or of a kind like DaemonSet.
+fn report_missing_scale(pass: &mut ReconcilePass<'_>, pods: &[&Object]) -> Option<String> {
+    let (pod, kind, exists) = pods.iter().find_map(|pod| {
+        let kind = pod.controller()?.resource?;
+        let exists = pass.cluster.controller_of(pod).is_some();
+        (!exists || !kind.has_scale()).then_some((pod, kind, exists))
+    })?;
+    let why = if kind.has_scale() {
+        format!("found no controllers for pod {:?}", pod.name())
+    } else {
+        format!("{} does not implement the scale subresource", kind.qualified_plural())
+    };
+
+    // Kubernetes also warns of an owner that is gone, but then every teardown would be logged.
+    if exists {
+        let message = format!("Failed to calculate the number of expected pods: {why}");
+        pass.warn("CalculateExpectedPodCountFailed", message);
+    }
+    Some(why)
 }
 
 /// Allows no disruption, and keeps the counts and the generation of the last status that could be
 /// computed. Upstream: `failSafe`.
-fn report_missing_scale(pass: &mut ReconcilePass<'_>, owner: Resource) {
-    let why = format!("{} does not implement the scale subresource", owner.qualified_plural());
-    let message = format!("Failed to calculate the number of expected pods: {why}");
-    pass.warn("CalculateExpectedPodCountFailed", message);
-
+fn keep_counts(pass: &mut ReconcilePass<'_>, why: &str) {
     let mut status = pass.object.status().clone();
     status.set("disruptionsAllowed", 0);
-    let condition = conditions::new(ALLOWED, false, "SyncFailed", &why);
+    let condition = conditions::new(ALLOWED, false, "SyncFailed", why);
     conditions::set(&mut status, condition, &pass.timestamp());
     pass.set_unstamped_status(status);
 }

@@ -79,7 +79,7 @@ impl<'a> RevisionHistory<'a> {
 
 /// A new dependent would hold up such a deletion. An owner that only other finalizers hold still
 /// needs a revision for its status.
-fn awaits_garbage_collector(owner: &Object) -> bool {
+pub(crate) fn awaits_garbage_collector(owner: &Object) -> bool {
     let mut finalizers = owner.summary.finalizers.iter();
     owner.is_deleted && finalizers.any(|it| it == "foregroundDeletion" || it == "orphan")
 }

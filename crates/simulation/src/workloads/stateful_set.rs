@@ -1,5 +1,5 @@
-//! Creates a StatefulSet's pods and claims by ascending ordinal, and updates and removes the pods
-//! by descending ordinal.
+//! Creates a StatefulSet's pods and claims by ascending ordinal, one by one or in batches. Updates
+//! and removes the pods by descending ordinal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -13,6 +13,8 @@ use crate::workloads::revisions::{self, RevisionHistory};
 use crate::{ReconcilePass, Verb};
 
 const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
+/// Under `Parallel`, the batches of ordinals double in size up to this.
+const BATCH_MAX: i64 = 500;
 
 struct StatefulSetPods<'a> {
     set: &'a Object,
@@ -35,7 +37,14 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let Some(pods) = pass.claim_children(Resource::Pod, |pod| ordinal(pod).is_some()) else {
         return;
     };
-    let Some(history) = RevisionHistory::of(pass, "controller.kubernetes.io/hash") else { return };
+    let Some(history) = RevisionHistory::of(pass, "controller.kubernetes.io/hash") else {
+        // Kubernetes creates the revision again and again, so its status follows the terminating pods.
+        if revisions::awaits_garbage_collector(set) {
+            let name = pass.template_name(Resource::Revision).name;
+            set_status(pass, &pods, &name, &name);
+        }
+        return;
+    };
 
     let start = number(spec.member("ordinals"), "start");
     let current =
@@ -55,15 +64,12 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     );
 
     if !set.is_deleted {
-        for pod in pods.iter().filter(|pod| pod.labels().text(POD_NAME) != pod.name()) {
-            pass.update(pod, |edited| {
-                edited["metadata"].ensure("labels").set(POD_NAME, pod.name());
-            });
+        for ordinal in members.pods.keys() {
+            members.count_claims(pass, *ordinal);
         }
-        members.set_claim_owners(pass);
         if members.create_missing_pods(pass)
             && members.delete_excess_pods(pass)
-            && members.uses_rolling_update()
+            && uses_rolling_update(set)
         {
             if pass.cluster.features.on(Gate::MaxUnavailableStatefulSet) {
                 members.replace_up_to_max_unavailable(pass);
@@ -71,46 +77,115 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
                 members.replace_next_outdated_pod(pass);
             }
         }
-        history.trim(pass, |revision| {
-            revision.id == members.current.id
-                || pods.iter().any(|pod| revisions::of_pod(pod) == revision.name())
-        });
     }
 
-    let status = members.status(pass);
+    history.trim(pass, |revision| {
+        revision.id == members.current.id
+            || pods.iter().any(|pod| revisions::of_pod(pod) == revision.name())
+    });
+    set_status(pass, &pods, members.current.name(), members.update.name());
+}
+
+/// `current` and `update` name the revisions that a rollout goes from and to.
+fn set_status(pass: &mut ReconcilePass<'_>, pods: &[&Object], current: &str, update: &str) {
+    let set = pass.object;
+    let of = |revision| count(pods, |pod| !pod.is_deleted && revisions::of_pod(pod) == revision);
+    let replicas = count(pods, |_| true);
+    let ready = count(pods, |pod| pod.is_ready());
+    let is_rolled = (uses_rolling_update(set)
+        || pass.cluster.features.has(Change::OnDeleteFinishes))
+        && [replicas, ready, of(update)] == [set.replicas(); 3];
+    let current = if is_rolled { update } else { current };
+    let status = json!({
+        "replicas": replicas,
+        "readyReplicas": ready,
+        "availableReplicas": count(pods, |pod| pass.is_ready_long_enough(pod, set)),
+        "currentReplicas": of(current),
+        "updatedReplicas": of(update),
+        "currentRevision": current,
+        "updateRevision": update,
+        "collisionCount": number(set.status(), "collisionCount"),
+        "conditions": set.status().items("conditions"),
+    });
     pass.set_status(status);
 }
 
-impl StatefulSetPods<'_> {
-    fn uses_rolling_update(&self) -> bool {
-        self.set.spec()["updateStrategy"]["type"] == "RollingUpdate"
-    }
+fn uses_rolling_update(set: &Object) -> bool {
+    set.spec()["updateStrategy"]["type"] == "RollingUpdate"
+}
 
+impl StatefulSetPods<'_> {
     fn partition(&self) -> Option<i64> {
         self.set.spec()["updateStrategy"]["rollingUpdate"].int("partition")
     }
 
     /// Creates missing pods and replaces ended pods. Returns whether scaling down may proceed.
-    /// Upstream: `processReplica`.
     fn create_missing_pods(&self, pass: &mut ReconcilePass<'_>) -> bool {
-        for ordinal in self.ordinals.clone() {
-            match self.pods.get(&ordinal) {
-                Some(pod) if pass.is_available(pod, self.set) => continue,
-                Some(pod) if pod.is_deleted => {}
-                Some(pod) if pod.has_ended => self.delete(pass, pod),
-                Some(_) => _ = self.create_claims(pass, ordinal),
-                None => self.create(pass, ordinal),
-            }
-            if self.is_ordered || pass.plan.is_full {
+        let mut start = self.ordinals.start;
+        let mut size = 1;
+        // If no more pods may be created, go on to scaling down, which can bring the set below its
+        // limit.
+        while start < self.ordinals.end && !pass.budget.create_limit_reached {
+            let batch = start..self.ordinals.end.min(start + size);
+            self.process_batch(pass, batch.clone());
+
+            let is_available = |pod: &&Object| pass.is_available(pod, self.set);
+            let must_wait = self.is_ordered && !self.pods.get(&start).is_some_and(is_available);
+            if must_wait || pass.plan.is_full {
                 return false;
             }
-            // No more pods may be created. Go on to scaling down, which can bring the set below its
-            // limit.
-            if pass.budget.create_limit_reached {
-                break;
-            }
+            start = batch.end;
+            size = if self.is_ordered { 1 } else { BATCH_MAX.min(2 * size) };
         }
         true
+    }
+
+    /// Kubernetes sends the requests of a batch at once, and stops after a batch in which one has
+    /// failed. Here the first failure ends the plan, so the likeliest failures come last.
+    /// Upstream: `processReplica`.
+    fn process_batch(&self, pass: &mut ReconcilePass<'_>, batch: Range<i64>) {
+        let mut missing = Vec::new();
+        for ordinal in batch {
+            match self.pods.get(&ordinal) {
+                Some(pod) if pass.is_available(pod, self.set) => self.repair(pass, ordinal, pod),
+                Some(pod) if pod.is_deleted => {}
+                Some(pod) if pod.has_ended => self.delete(pass, pod),
+                Some(pod) => {
+                    self.create_claims(pass, ordinal);
+                    if !self.is_ordered {
+                        self.repair(pass, ordinal, pod);
+                    }
+                }
+                None => {
+                    self.count_claims(pass, ordinal);
+                    missing.extend(self.create_claims(pass, ordinal).then_some(ordinal));
+                }
+            }
+        }
+
+        // If a quota has room for only a part of the batch, its last pod usually wins.
+        missing.reverse();
+        missing.sort_by_cached_key(|it| {
+            pass.get_in_namespace(Resource::Pod, &self.pod_name(*it)).is_some()
+        });
+        for ordinal in missing {
+            self.set_claim_owners(pass, ordinal, None);
+            self.create(pass, ordinal);
+        }
+    }
+
+    fn pod_name(&self, ordinal: i64) -> String {
+        format!("{}-{ordinal}", self.set.name())
+    }
+
+    /// Corrects a pod's label and the owners of its claims. Upstream: `UpdateStatefulPod`.
+    fn repair(&self, pass: &mut ReconcilePass<'_>, ordinal: i64, pod: &Object) {
+        if pod.labels().text(POD_NAME) != pod.name() {
+            pass.update(pod, |edited| {
+                edited["metadata"].ensure("labels").set(POD_NAME, pod.name());
+            });
+        }
+        self.set_claim_owners(pass, ordinal, Some(pod));
     }
 
     /// Deletes the pods whose ordinals are out of range. Returns whether a rolling update may
@@ -119,9 +194,11 @@ impl StatefulSetPods<'_> {
     fn delete_excess_pods(&self, pass: &mut ReconcilePass<'_>) -> bool {
         let first_unavailable =
             self.pods.values().find(|pod| !pass.is_available(pod, self.set)).map(|pod| &pod.id);
-        for (_, pod) in
-            self.pods.iter().rev().filter(|(ordinal, _)| !self.ordinals.contains(ordinal))
-        {
+        let excess = self.pods.iter().rev().filter(|(ordinal, _)| !self.ordinals.contains(ordinal));
+        for (ordinal, pod) in excess.clone() {
+            self.set_claim_owners(pass, *ordinal, Some(pod));
+        }
+        for (_, pod) in excess {
             let may_go = !self.is_ordered
                 || pass.is_available(pod, self.set)
                 || first_unavailable == Some(&pod.id);
@@ -180,24 +257,19 @@ impl StatefulSetPods<'_> {
     }
 
     fn create(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) {
-        for (_, name) in self.claims(ordinal) {
-            if let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) {
-                pass.count_as_owned(claim);
-            }
-        }
-        if !self.create_claims(pass, ordinal) || !pass.may_create(Resource::Pod) {
+        if !pass.may_create(Resource::Pod) {
             return;
         }
 
         let kept = self.partition().unwrap_or(number(self.set.status(), "currentReplicas"));
-        let revision = if self.uses_rolling_update() && ordinal < self.ordinals.start + kept {
+        let revision = if uses_rolling_update(self.set) && ordinal < self.ordinals.start + kept {
             self.current
         } else {
             self.update
         };
 
         let mut pod = pass.new_pod(revisions::template(revision));
-        let name = format!("{}-{ordinal}", self.set.name());
+        let name = self.pod_name(ordinal);
         pod["metadata"].set("name", &*name);
         let labels = pod["metadata"].ensure("labels");
         labels.set(POD_NAME, &*name);
@@ -279,52 +351,32 @@ impl StatefulSetPods<'_> {
         self.set.spec()["persistentVolumeClaimRetentionPolicy"][when] == "Delete"
     }
 
-    /// Sets the claims' owner references so that the garbage collector applies the retention
-    /// policy. Also counts the claims against the limit on what one object may own.
-    /// Upstream: `UpdatePodClaimForRetentionPolicy`.
-    fn set_claim_owners(&self, pass: &mut ReconcilePass<'_>) {
-        for (ordinal, &pod) in &self.pods {
-            let goes_with_pod =
-                !self.ordinals.contains(ordinal) && self.deletes_claims("whenScaled");
-            let owner = if goes_with_pod {
-                Some(pod)
-            } else {
-                self.deletes_claims("whenDeleted").then_some(self.set)
-            };
-            for (_, name) in self.claims(*ordinal) {
-                let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) else { continue };
+    /// Counts the claims of one pod against the limit on what one object may own.
+    fn count_claims(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) {
+        for (_, name) in self.claims(ordinal) {
+            if let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) {
                 pass.count_as_owned(claim);
-                if claim
-                    .controller()
-                    .is_none_or(|other| [pod.uid(), self.set.uid()].contains(&other.uid.as_str()))
-                {
-                    pass.set_owner(claim, &[pod, self.set], owner);
-                }
             }
         }
     }
 
-    fn status(&self, pass: &mut ReconcilePass<'_>) -> Value {
-        let pods = || self.pods.values();
-        let of = |revision: &Object| {
-            count(pods(), |pod| !pod.is_deleted && revisions::of_pod(pod) == revision.name())
+    /// Sets the owner references of one pod's claims, so that the garbage collector applies the
+    /// retention policy. `pod` is `None` if it is yet to be created.
+    /// Upstream: `UpdatePodClaimForRetentionPolicy`.
+    fn set_claim_owners(&self, pass: &mut ReconcilePass<'_>, ordinal: i64, pod: Option<&Object>) {
+        let goes_with_pod = !self.ordinals.contains(&ordinal) && self.deletes_claims("whenScaled");
+        let owner = if goes_with_pod {
+            pod
+        } else {
+            self.deletes_claims("whenDeleted").then_some(self.set)
         };
-        let replicas = count(pods(), |_| true);
-        let ready = count(pods(), |pod| pod.is_ready());
-        let is_rolled = (self.uses_rolling_update()
-            || pass.cluster.features.has(Change::OnDeleteFinishes))
-            && [replicas, ready, of(self.update)] == [self.set.replicas(); 3];
-        let current = if is_rolled { self.update } else { self.current };
-        json!({
-            "replicas": replicas,
-            "readyReplicas": ready,
-            "availableReplicas": count(pods(), |pod| pass.is_ready_long_enough(pod, self.set)),
-            "currentReplicas": of(current),
-            "updatedReplicas": of(self.update),
-            "currentRevision": current.name(),
-            "updateRevision": self.update.name(),
-            "collisionCount": number(self.set.status(), "collisionCount"),
-            "conditions": self.set.status().items("conditions"),
-        })
+        let former = [self.set, pod.unwrap_or(self.set)];
+        for (_, name) in self.claims(ordinal) {
+            let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) else { continue };
+            if claim.controller().is_none_or(|other| former.iter().any(|it| it.uid() == other.uid))
+            {
+                pass.set_owner(claim, &former, owner);
+            }
+        }
     }
 }

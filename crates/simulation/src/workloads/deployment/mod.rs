@@ -86,6 +86,8 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         if creates {
             create_set(pass, &sets, sizes[sets.old.len()].replicas);
         }
+    } else if let Some(new) = sets.new {
+        update_set(pass, &sets, new, new.replicas(), false);
     }
 
     let mut status = status::of(pass, &sets, sizes.iter().map(|size| size.replicas).sum(), creates);

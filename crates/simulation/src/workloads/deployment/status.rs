@@ -63,17 +63,14 @@ pub(super) fn of(
         ),
     };
     set_condition(&mut status, availability, &now);
-    // A deleted Deployment has no rollout to report on.
-    if deployment.is_deleted {
+    // A deleted or paused Deployment has no rollout to report on.
+    if deployment.is_deleted || deployment.spec().flag("paused") {
         return status;
     }
 
     if deployment.spec()["progressDeadlineSeconds"] == i32::MAX {
         conditions::remove(&mut status, PROGRESSING);
-    } else if !deployment.spec().flag("paused")
-        && !creates
-        && let Some(condition) = progress_condition(pass, &sets.name, &status)
-    {
+    } else if !creates && let Some(condition) = progress_condition(pass, &sets.name, &status) {
         set_condition(&mut status, condition, &now);
     }
 
@@ -102,6 +99,9 @@ fn start_or_pause_condition(
     sets: &ReplicaSets<'_>,
     creates: bool,
 ) -> Option<Value> {
+    if pass.object.spec()["progressDeadlineSeconds"] == i32::MAX {
+        return None;
+    }
     let reason = conditions::find(pass.object.status(), PROGRESSING).text("reason");
     let name = &sets.name;
     let (status, reason, message) = match pass.failure {

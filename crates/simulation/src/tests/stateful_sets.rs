@@ -1,0 +1,120 @@
+//! What a StatefulSet does while it is blocked or being deleted.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use super::ClusterModel;
+use super::statuses::settled;
+use crate::{Id, Resource, Verb};
+
+fn with_claims(policy: &str, replicas: i64) -> Value {
+    let claim = json!({ "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1" } } });
+    json!({ "podManagementPolicy": policy, "replicas": replicas,
+        "volumeClaimTemplates": [{ "metadata": { "name": "d" }, "spec": claim }] })
+}
+
+impl ClusterModel {
+    fn names(&self, resource: Resource) -> Vec<String> {
+        self.cluster.ids(resource).iter().map(|id| id.name.to_string()).collect()
+    }
+
+    fn owner_of_claim(&self, name: &str) -> Option<Resource> {
+        self.cluster.get(Resource::Claim, "n", name).unwrap().controller()?.resource
+    }
+
+    fn delete_claims(&mut self, set: &Id, when: &str) {
+        self.edit(set, |it| it["spec"]["persistentVolumeClaimRetentionPolicy"].set(when, "Delete"));
+    }
+
+    fn hold_and_delete(&mut self, id: &Id, finalizer: &str) {
+        self.edit(id, |it| it["metadata"].set("finalizers", json!([finalizer])));
+        self.delete(id, false);
+    }
+}
+
+#[test]
+fn a_batch_gets_all_its_claims_and_its_last_pod_if_there_is_room_for_one() {
+    let mut model = ClusterModel::new(0);
+    model.admission = |it| it.verb != Verb::Create || it.resource != Resource::Pod || it.pods < 4;
+    model.add_workload(Resource::StatefulSet, with_claims("Parallel", 9));
+    model.wait(30_000);
+    assert_eq!(model.names(Resource::Pod), ["a-0", "a-1", "a-2", "a-6"]);
+    assert_eq!(model.names(Resource::Claim).len(), 7);
+}
+
+#[test]
+fn a_taken_name_stops_only_the_later_batches() {
+    let mut model = ClusterModel::new(0);
+    model.add(Resource::Pod, "a-2", &json!({ "containers": [{ "name": "c", "image": "0" }] }));
+    let spec = json!({ "podManagementPolicy": "Parallel", "replicas": 5 });
+    model.add_workload(Resource::StatefulSet, spec);
+    model.wait(30_000);
+    assert_eq!(model.names(Resource::Pod), ["a-0", "a-1", "a-2"]);
+}
+
+#[test]
+fn a_new_retention_policy_waits_for_an_ordered_pod_to_be_available() {
+    // Without a StorageClass, no pod starts.
+    for (policy, owner) in [("OrderedReady", None), ("Parallel", Some(Resource::StatefulSet))] {
+        let (mut model, set) = settled(Resource::StatefulSet, with_claims(policy, 1), "");
+        model.delete_claims(&set, "whenDeleted");
+        model.settle(&|_| ());
+        assert_eq!(model.owner_of_claim("d-a-0"), owner);
+
+        model.delete(&model.first(Resource::Pod), false);
+        model.settle(&|_| ());
+        assert_eq!(model.owner_of_claim("d-a-0"), Some(Resource::StatefulSet));
+    }
+}
+
+#[test]
+fn an_excess_pod_gets_no_claim_and_no_label_while_a_replica_is_blocked() {
+    let (mut model, set) = settled(Resource::StatefulSet, with_claims("Parallel", 2), "");
+    model.edit(&Resource::Pod.id("n", "a-0"), |it| it["metadata"]["labels"].set("app", "debug"));
+    model.delete_claims(&set, "whenScaled");
+    model.edit(&set, |it| it["spec"].set("replicas", 1));
+    let excess = Resource::Pod.id("n", "a-1");
+    let label = "statefulset.kubernetes.io/pod-name";
+    model.edit(&excess, |it| it["metadata"]["labels"].set(label, "other"));
+    model.wait(30_000);
+    assert_eq!(model.owner_of_claim("d-a-1"), None);
+    assert_eq!(model.cluster.object(&excess).unwrap().labels().text(label), "other");
+}
+
+#[test]
+fn the_status_follows_the_pods_of_a_foreground_deletion() {
+    let (mut model, set) = settled(Resource::StatefulSet, json!({}), "ready stops in 20s");
+    model.hold_and_delete(&set, "foregroundDeletion");
+    model.delete(&model.first(Resource::Revision), false);
+    model.delete(&model.first(Resource::Pod), true);
+    model.wait(1000);
+    assert_eq!(model.counts(&set, ["replicas", "currentReplicas", "updatedReplicas"]), [1, 0, 0]);
+}
+
+#[test]
+fn a_held_set_still_trims_its_history() {
+    let (mut model, set) = settled(Resource::StatefulSet, json!({ "revisionHistoryLimit": 0 }), "");
+    model.hold_and_delete(&set, "example.com/hold");
+    for image in ["1", "2"] {
+        model.set_image(&set, image);
+        model.settle(&|_| ());
+    }
+    assert_eq!(model.names(Resource::Revision).len(), 2);
+}
+
+#[test]
+fn only_the_removal_of_a_claim_makes_the_set_run() {
+    let (mut model, _) = settled(Resource::StatefulSet, with_claims("Parallel", 1), "");
+    let claim = model.first(Resource::Claim);
+    model.delete(&model.first(Resource::Revision), false);
+    model.edit(&claim, |it| {
+        it["metadata"].set("finalizers", json!(["example.com/hold"]));
+        it["metadata"].set("deletionTimestamp", "2027-01-01T00:00:00Z");
+    });
+    let affected = model.due.iter().any(|(id, _)| id.resource == Resource::StatefulSet);
+    assert!(!affected);
+
+    model.update_cluster(&claim, None);
+    model.wait(1000);
+    assert_eq!(model.names(Resource::Claim), ["d-a-0"]);
+}
