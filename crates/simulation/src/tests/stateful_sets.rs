@@ -44,12 +44,14 @@ fn a_batch_gets_all_its_claims_and_its_last_pod_if_there_is_room_for_one() {
 
 #[test]
 fn a_taken_name_stops_only_the_later_batches() {
-    let mut model = ClusterModel::new(0);
-    model.add(Resource::Pod, "a-2", &json!({ "containers": [{ "name": "c", "image": "0" }] }));
-    let spec = json!({ "podManagementPolicy": "Parallel", "replicas": 5 });
-    model.add_workload(Resource::StatefulSet, spec);
-    model.wait(30_000);
-    assert_eq!(model.names(Resource::Pod), ["a-0", "a-1", "a-2"]);
+    for taken in ["a-1", "a-2"] {
+        let mut model = ClusterModel::new(0);
+        model.add(Resource::Pod, taken, &json!({ "containers": [{ "name": "c", "image": "0" }] }));
+        let spec = json!({ "podManagementPolicy": "Parallel", "replicas": 5 });
+        model.add_workload(Resource::StatefulSet, spec);
+        model.wait(30_000);
+        assert_eq!(model.names(Resource::Pod), ["a-0", "a-1", "a-2"]);
+    }
 }
 
 #[test]
