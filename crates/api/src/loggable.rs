@@ -5,7 +5,7 @@
 //! path does not tell where they begin and end.
 //!
 //! `validate` and `--load` print this wording in place of a message that may quote too much. They
-//! check a Secret's keys beforehand, so the functions named `shown_…` treat it like any object.
+//! check a Secret's keys beforehand, so `shown_path` and `shown_problem` treat it like any object.
 
 use serde_json::Value;
 
@@ -86,15 +86,13 @@ pub fn decoding_failure(
     if !is_described(body_bytes) {
         return "the body does not decode (no field is named in a body above 1 MiB)".to_owned();
     }
-    problems_or_mismatch(type_def, &object(), is_secret(type_def))
-        .err()
-        .unwrap_or_else(|| "the body does not decode".to_owned())
+    shown_mismatch(type_def, &object()).unwrap_or_else(|| "the body does not decode".to_owned())
 }
 
 /// The field of `object` that does not fit its type, and what was expected.
 #[must_use]
 pub fn shown_mismatch(type_def: &TypeDef, object: &Value) -> Option<String> {
-    problems_or_mismatch(type_def, object, false).err()
+    problems_or_mismatch(type_def, object).err()
 }
 
 /// A strict decoding problem of `object`, without the keys that may be values.
@@ -135,7 +133,7 @@ pub fn apply_failure(type_def: &TypeDef, body_bytes: usize, applied: &Value) -> 
     if !is_described(body_bytes) {
         return Some("the apply has failed (no field is named in a body above 1 MiB)".to_owned());
     }
-    match problems_or_mismatch(type_def, applied, is_secret(type_def)) {
+    match problems_or_mismatch(type_def, applied) {
         Ok(problems) if problems.is_empty() => None,
         Ok(problems) => {
             Some(strict_failure(field_warnings(type_def, problems, body_bytes, || applied.clone())))
@@ -203,13 +201,9 @@ fn may_continue_value(owner: &Value, name: &str) -> bool {
 }
 
 /// The strict decoding problems of `object`, or else the field that does not fit and what it needs.
-fn problems_or_mismatch(
-    type_def: &TypeDef,
-    object: &Value,
-    is_secret: bool,
-) -> Result<Vec<String>, String> {
+fn problems_or_mismatch(type_def: &TypeDef, object: &Value) -> Result<Vec<String>, String> {
     check(type_def, object.clone().into()).map_err(|(path, mismatch)| {
-        match logged_path(&path, object, is_secret).as_str() {
+        match logged_path(&path, object, is_secret(type_def)).as_str() {
             "" => expectation(&mismatch),
             path => format!("{path}: {}", expectation(&mismatch)),
         }

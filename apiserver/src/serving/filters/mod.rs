@@ -120,9 +120,8 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
         failures.report(&record, response);
     }
     // The loader may print the log's wording, which the encoded response lacks.
-    let for_loader = outcome.as_ref().ok().filter(|_| is_loader).map(|response| {
-        (Arc::clone(&record), response.extensions().get::<Arc<RequestFailure>>().cloned())
-    });
+    let loaded = outcome.as_ref().ok().filter(|_| is_loader);
+    let failure = loaded.and_then(|it| it.extensions().get::<Arc<RequestFailure>>().cloned());
 
     // Encoding a large response must not block the connection's thread. So the encoding is declared
     // as CPU-heavy work, and queues for a time slice.
@@ -144,8 +143,8 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     {
         response = response.map(|body| server.draining.send(body, running));
     }
-    if let Some((record, failure)) = for_loader {
-        response.extensions_mut().insert(record);
+    if is_loader {
+        response.extensions_mut().insert(Arc::clone(&record));
         response.extensions_mut().insert(failure);
     }
     if let Some(log) = log {
