@@ -257,6 +257,12 @@ pub fn shown_path(path: &str, object: &Value) -> String {
     }
 
     let hidden = match follow(path, object) {
+        // Commas can split a URL's password into several keys, of which the last has the `@`.
+        (start, PathEnd::Found(Value::Object(owner)))
+            if owner.keys().any(|key| key.contains('@')) =>
+        {
+            Some(start)
+        }
         (_, PathEnd::Found(_)) => None,
         (start, PathEnd::NoName) => Some(start),
         (start, PathEnd::Missing) => first_odd_part(&path[start..]).map(|offset| start + offset),

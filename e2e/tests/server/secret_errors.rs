@@ -66,6 +66,7 @@ fn an_error_names_its_cause_but_no_value() {
         (MAP, "metadata: {name: a, labels: {a: amqp://u:xV,V@b}}", "a valid label must be"),
         (MAP, "metadata: {name: a, finalizers: [amqp://u:V,xV!,V@b]}", "metadata.finalizers"),
         (MAP, "metadata: {name: a}\ndata: {password: pa,V!x}", "data[<hidden>]"),
+        (MAP, "metadata: {name: a}\ndata: {a: amqp://u:x,éV,y@b}", "data[<hidden>]"),
         (MAP, "metadata: {name: a, annotations: {a: pa,V!é}}", "name part must consist of"),
         (MAP, "metadata: {name: a, labels: {a: pa,V!é}}", "name part must consist of"),
         (MAP, "metadata: {name: a, annotations: {é!: x}}", "Invalid value: \"é!\""),
