@@ -5,7 +5,9 @@ use serde_json::{Value, json};
 
 use super::ClusterModel;
 use super::statuses::settled;
-use crate::{Id, Resource, Verb};
+use crate::{Id, Resource, Verb, new_storage_class};
+
+const RETENTION: &str = "persistentVolumeClaimRetentionPolicy";
 
 fn with_claims(policy: &str, replicas: i64) -> Value {
     let claim = json!({ "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1" } } });
@@ -23,7 +25,7 @@ impl ClusterModel {
     }
 
     fn delete_claims(&mut self, set: &Id, when: &str) {
-        self.edit(set, |it| it["spec"]["persistentVolumeClaimRetentionPolicy"].set(when, "Delete"));
+        self.edit(set, |it| it["spec"][RETENTION].set(when, "Delete"));
     }
 
     fn hold_and_delete(&mut self, id: &Id, finalizer: &str) {
@@ -33,13 +35,21 @@ impl ClusterModel {
 }
 
 #[test]
-fn a_batch_gets_all_its_claims_and_its_last_pod_if_there_is_room_for_one() {
+fn the_last_pod_of_a_batch_gets_the_rest_of_a_quota() {
     let mut model = ClusterModel::new(0);
     model.admission = |it| it.verb != Verb::Create || it.resource != Resource::Pod || it.pods < 4;
     model.add_workload(Resource::StatefulSet, with_claims("Parallel", 9));
     model.wait(30_000);
     assert_eq!(model.names(Resource::Pod), ["a-0", "a-1", "a-2", "a-6"]);
-    assert_eq!(model.names(Resource::Claim).len(), 7);
+}
+
+#[test]
+fn a_refused_claim_does_not_hold_up_the_pods_that_have_theirs() {
+    let mut model = ClusterModel::new(0);
+    model.admission = |it| !matches!(it.object["metadata"].text("name"), "d-a-3" | "d-a-4");
+    model.add_workload(Resource::StatefulSet, with_claims("Parallel", 9));
+    model.wait(30_000);
+    assert_eq!(model.names(Resource::Pod), ["a-0", "a-1", "a-2", "a-5", "a-6"]);
 }
 
 #[test]
@@ -54,11 +64,21 @@ fn a_taken_name_stops_only_the_later_batches() {
     }
 }
 
+/// A set of running pods, whose claims are bound.
+fn running(policy: &str, replicas: i64, rules: &str) -> (ClusterModel, Id) {
+    let mut model = ClusterModel::new(0);
+    model.cluster.rules = rules.parse().unwrap();
+    model.create(Resource::StorageClass, new_storage_class(&[]).unwrap());
+    let set = model.add_workload(Resource::StatefulSet, with_claims(policy, replicas));
+    model.wait(5000);
+    assert_eq!(model.count_pods(|pod| pod.phase() == "Running"), replicas);
+    (model, set)
+}
+
 #[test]
-fn a_new_retention_policy_waits_for_an_ordered_pod_to_be_available() {
-    // Without a StorageClass, no pod starts.
+fn a_new_retention_policy_waits_for_a_running_ordered_pod_to_be_available() {
     for (policy, owner) in [("OrderedReady", None), ("Parallel", Some(Resource::StatefulSet))] {
-        let (mut model, set) = settled(Resource::StatefulSet, with_claims(policy, 1), "");
+        let (mut model, set) = running(policy, 1, "unready");
         model.delete_claims(&set, "whenDeleted");
         model.settle(&|_| ());
         assert_eq!(model.owner_of_claim("d-a-0"), owner);
@@ -66,6 +86,53 @@ fn a_new_retention_policy_waits_for_an_ordered_pod_to_be_available() {
         model.delete(&model.first(Resource::Pod), false);
         model.settle(&|_| ());
         assert_eq!(model.owner_of_claim("d-a-0"), Some(Resource::StatefulSet));
+    }
+}
+
+#[test]
+fn the_claim_of_a_pending_or_refused_pod_follows_the_retention_policy() {
+    for is_refused in [false, true] {
+        // Without a StorageClass, no pod starts.
+        let mut model = ClusterModel::new(0);
+        if is_refused {
+            model.admission = |it| it.resource != Resource::Pod;
+        }
+        let set = model.add_workload(Resource::StatefulSet, with_claims("OrderedReady", 1));
+        for (policy, owner) in [("Delete", Some(Resource::StatefulSet)), ("Retain", None)] {
+            model.edit(&set, |it| it["spec"][RETENTION].set("whenDeleted", policy));
+            model.wait(30_000);
+            assert_eq!(model.owner_of_claim("d-a-0"), owner);
+        }
+    }
+}
+
+#[test]
+fn scaling_up_again_rescues_the_claim_of_a_terminating_parallel_pod() {
+    let (mut model, set) = running("Parallel", 2, "ready stops in 20s");
+    model.delete_claims(&set, "whenScaled");
+    for (replicas, owner) in [(1, Some(Resource::Pod)), (2, None)] {
+        model.edit(&set, |it| it["spec"].set("replicas", replicas));
+        model.wait(1000);
+        assert_eq!(model.owner_of_claim("d-a-1"), owner);
+    }
+}
+
+#[test]
+fn an_existing_claim_stays_unowned_if_its_pod_is_foreign_or_the_update_is_refused() {
+    for is_foreign in [true, false] {
+        let mut model = ClusterModel::new(0);
+        let mut spec = with_claims("OrderedReady", 1);
+        spec[RETENTION] = json!({ "whenDeleted": "Delete" });
+        model.add(Resource::Claim, "d-a-0", &spec["volumeClaimTemplates"][0]["spec"]);
+        if is_foreign {
+            model.add(Resource::Pod, "a-0", &json!({ "containers": [{ "name": "c" }] }));
+        } else {
+            model.admission = |it| it.resource != Resource::Claim;
+        }
+        model.add_workload(Resource::StatefulSet, spec);
+        model.wait(30_000);
+        assert_eq!(model.owner_of_claim("d-a-0"), None);
+        assert_eq!(model.names(Resource::Pod), ["a-0"]);
     }
 }
 

@@ -142,34 +142,24 @@ impl StatefulSetPods<'_> {
 
     /// Kubernetes sends the requests of a batch at once, and stops after a batch in which one has
     /// failed. Here the first failure ends the plan, so the likeliest failures come last.
-    /// Upstream: `processReplica`.
     fn process_batch(&self, pass: &mut ReconcilePass<'_>, batch: Range<i64>) {
-        let mut missing = Vec::new();
-        for ordinal in batch {
-            match self.pods.get(&ordinal) {
-                Some(pod) if pass.is_available(pod, self.set) => self.repair(pass, ordinal, pod),
-                Some(pod) if pod.is_deleted => {}
-                Some(pod) if pod.has_ended => self.delete(pass, pod),
-                Some(pod) => {
-                    self.create_claims(pass, ordinal);
-                    if !self.is_ordered {
-                        self.repair(pass, ordinal, pod);
-                    }
-                }
-                None => {
-                    self.count_claims(pass, ordinal);
-                    missing.extend(self.create_claims(pass, ordinal).then_some(ordinal));
-                }
-            }
+        for (ordinal, pod) in self.pods.range(batch.clone()) {
+            self.maintain(pass, *ordinal, pod);
         }
 
         // If a quota has room for only a part of the batch, its last pod usually wins.
-        missing.reverse();
-        missing.sort_by_cached_key(|it| {
-            pass.get_in_namespace(Resource::Pod, &self.pod_name(*it)).is_some()
-        });
-        for ordinal in missing {
-            self.set_claim_owners(pass, ordinal, None);
+        let missing = batch.rev().filter(|ordinal| !self.pods.contains_key(ordinal));
+        let (taken, free): (Vec<_>, Vec<_>) = missing
+            .partition(|it| pass.get_in_namespace(Resource::Pod, &self.pod_name(*it)).is_some());
+        for ordinal in free {
+            // This comes first, because a create can fill the plan. If it is refused, the retry
+            // creates the pod all the same.
+            if pass.failure.is_none_or(|failure| failure.verb != Verb::Update) {
+                self.set_claim_owners(pass, ordinal, None);
+            }
+            self.create(pass, ordinal);
+        }
+        for ordinal in taken {
             self.create(pass, ordinal);
         }
     }
@@ -178,14 +168,29 @@ impl StatefulSetPods<'_> {
         format!("{}-{ordinal}", self.set.name())
     }
 
-    /// Corrects a pod's label and the owners of its claims. Upstream: `UpdateStatefulPod`.
-    fn repair(&self, pass: &mut ReconcilePass<'_>, ordinal: i64, pod: &Object) {
-        if pod.labels().text(POD_NAME) != pod.name() {
+    /// Deletes a pod that has ended. Gives any other its claims, their owners and its label, as far
+    /// as Kubernetes does in the pod's state. Upstream: `processReplica`.
+    fn maintain(&self, pass: &mut ReconcilePass<'_>, ordinal: i64, pod: &Object) {
+        let is_available = pass.is_available(pod, self.set);
+        if pod.has_ended {
+            if !pod.is_deleted {
+                self.delete(pass, pod);
+            }
+            return;
+        }
+        if !is_available && !pod.is_deleted {
+            self.create_claims(pass, ordinal);
+        }
+
+        let is_awaited = self.is_ordered && !is_available;
+        if !is_awaited || pod.phase() == "Pending" {
+            self.set_claim_owners(pass, ordinal, Some(pod));
+        }
+        if !is_awaited && pod.labels().text(POD_NAME) != pod.name() {
             pass.update(pod, |edited| {
                 edited["metadata"].ensure("labels").set(POD_NAME, pod.name());
             });
         }
-        self.set_claim_owners(pass, ordinal, Some(pod));
     }
 
     /// Deletes the pods whose ordinals are out of range. Returns whether a rolling update may
@@ -257,7 +262,8 @@ impl StatefulSetPods<'_> {
     }
 
     fn create(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) {
-        if !pass.may_create(Resource::Pod) {
+        self.count_claims(pass, ordinal);
+        if !self.create_claims(pass, ordinal) || !pass.may_create(Resource::Pod) {
             return;
         }
 
