@@ -121,8 +121,7 @@ fn scaling_up_again_rescues_the_claim_of_a_terminating_parallel_pod() {
 fn an_existing_claim_stays_unowned_if_its_pod_is_foreign_or_the_update_is_refused() {
     for is_foreign in [true, false] {
         let mut model = ClusterModel::new(0);
-        let mut spec = with_claims("OrderedReady", 1);
-        spec[RETENTION] = json!({ "whenDeleted": "Delete" });
+        let spec = with_deleted_claim();
         model.add(Resource::Claim, "d-a-0", &spec["volumeClaimTemplates"][0]["spec"]);
         if is_foreign {
             model.add(Resource::Pod, "a-0", &json!({ "containers": [{ "name": "c" }] }));
@@ -133,6 +132,60 @@ fn an_existing_claim_stays_unowned_if_its_pod_is_foreign_or_the_update_is_refuse
         model.wait(30_000);
         assert_eq!(model.owner_of_claim("d-a-0"), None);
         assert_eq!(model.names(Resource::Pod), ["a-0"]);
+    }
+}
+
+/// The spec of a set with one pod, whose claim `d-a-0` goes with the set.
+fn with_deleted_claim() -> Value {
+    let mut spec = with_claims("OrderedReady", 1);
+    spec[RETENTION] = json!({ "whenDeleted": "Delete" });
+    spec
+}
+
+#[test]
+fn an_existing_claim_stays_unowned_while_another_of_its_pod_is_refused() {
+    let mut model = ClusterModel::new(0);
+    let mut spec = with_deleted_claim();
+    let claim = spec["volumeClaimTemplates"][0]["spec"].clone();
+    model.add(Resource::Claim, "d-a-0", &claim);
+    spec.push_item("volumeClaimTemplates", json!({ "metadata": { "name": "e" }, "spec": claim }));
+    model.admission = |it| it.object["metadata"]["name"] != "e-a-0";
+    model.add_workload(Resource::StatefulSet, spec);
+    model.wait(30_000);
+    assert_eq!(model.owner_of_claim("d-a-0"), None);
+}
+
+#[test]
+fn a_new_claim_is_not_the_sets_if_it_has_a_controller_or_its_pod_is_foreign() {
+    for is_foreign in [true, false] {
+        let mut model = ClusterModel::new(0);
+        let mut spec = with_deleted_claim();
+        if is_foreign {
+            model.add(Resource::Pod, "a-0", &json!({ "containers": [{ "name": "c" }] }));
+        } else {
+            let owner = json!({ "apiVersion": "example.com/v1", "kind": "Widget", "name": "w",
+                "uid": "w", "controller": true });
+            spec["volumeClaimTemplates"][0]["metadata"].push_item("ownerReferences", owner);
+        }
+        model.add_workload(Resource::StatefulSet, spec);
+        model.wait(30_000);
+        let claim = model.cluster.get(Resource::Claim, "n", "d-a-0").unwrap();
+        assert_eq!(claim.metadata().items("ownerReferences").len(), usize::from(!is_foreign));
+    }
+}
+
+#[test]
+fn a_pod_waits_only_for_a_claim_that_goes_with_its_predecessor() {
+    for (owner, pods) in [("a-0", 0), ("other", 1)] {
+        let mut model = ClusterModel::new(0);
+        let spec = with_claims("OrderedReady", 1);
+        let claim = model.add(Resource::Claim, "d-a-0", &spec["volumeClaimTemplates"][0]["spec"]);
+        let owner = json!({ "apiVersion": "v1", "kind": "Pod", "name": owner, "uid": "p",
+            "controller": true });
+        model.edit(&claim, |it| it["metadata"].push_item("ownerReferences", owner));
+        model.add_workload(Resource::StatefulSet, spec);
+        model.wait(1000);
+        assert_eq!(model.count_pods(|_| true), pods);
     }
 }
 

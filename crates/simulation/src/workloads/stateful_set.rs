@@ -8,7 +8,9 @@ use api::json::Fields;
 use features::{Change, Gate};
 use serde_json::{Value, json};
 
-use crate::cluster::object::{Object, Resource, Round, count, number, resolve_int_or_percent};
+use crate::cluster::object::{
+    Object, Resource, Round, controller_of, count, number, resolve_int_or_percent,
+};
 use crate::workloads::revisions::{self, RevisionHistory};
 use crate::{ReconcilePass, Verb};
 
@@ -148,20 +150,31 @@ impl StatefulSetPods<'_> {
         }
 
         // If a quota has room for only a part of the batch, its last pod usually wins.
-        let missing = batch.rev().filter(|ordinal| !self.pods.contains_key(ordinal));
-        let (taken, free): (Vec<_>, Vec<_>) = missing
-            .partition(|it| pass.get_in_namespace(Resource::Pod, &self.pod_name(*it)).is_some());
-        for ordinal in free {
+        let mut missing = Vec::from_iter(batch.rev().filter(|it| !self.pods.contains_key(it)));
+        missing.sort_by_cached_key(|ordinal| self.is_name_taken(pass, *ordinal));
+        for ordinal in missing {
             // This comes first, because a create can fill the plan. If it is refused, the retry
             // creates the pod all the same.
-            if pass.failure.is_none_or(|failure| failure.verb != Verb::Update) {
+            if pass.failure.is_none_or(|failure| failure.verb != Verb::Update)
+                && !self.is_name_taken(pass, ordinal)
+                && self.has_claims(pass, ordinal)
+            {
                 self.set_claim_owners(pass, ordinal, None);
             }
             self.create(pass, ordinal);
         }
-        for ordinal in taken {
-            self.create(pass, ordinal);
-        }
+    }
+
+    /// Whether a pod that is not the set's has this ordinal's name. Its claims are left alone.
+    fn is_name_taken(&self, pass: &ReconcilePass<'_>, ordinal: i64) -> bool {
+        !self.pods.contains_key(&ordinal)
+            && pass.get_in_namespace(Resource::Pod, &self.pod_name(ordinal)).is_some()
+    }
+
+    fn has_claims(&self, pass: &ReconcilePass<'_>, ordinal: i64) -> bool {
+        self.claims(ordinal).all(|(_, name)| {
+            pass.get_in_namespace(Resource::Claim, &name).is_some_and(|claim| !claim.is_deleted)
+        })
     }
 
     fn pod_name(&self, ordinal: i64) -> String {
@@ -321,15 +334,14 @@ impl StatefulSetPods<'_> {
     }
 
     /// Creates the missing claims for one pod. Returns false if the pod must wait, because one of
-    /// its claims is being deleted or is still controlled by a pod, or because the limits do not
+    /// its claims is being deleted or is still controlled by its former pod, or because the limits do not
     /// allow creating all claims.
     fn create_claims(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) -> bool {
         self.claims(ordinal).all(|(template, name)| {
             if let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) {
+                let pod = claim.controller().filter(|it| it.resource == Some(Resource::Pod));
                 return !claim.is_deleted
-                    && claim
-                        .controller()
-                        .is_none_or(|owner| owner.resource != Some(Resource::Pod));
+                    && pod.is_none_or(|it| *it.name != self.pod_name(ordinal));
             }
             if !pass.may_create(Resource::Claim) {
                 return false;
@@ -341,7 +353,10 @@ impl StatefulSetPods<'_> {
             for (key, value) in self.set.spec()["selector"].entries("matchLabels") {
                 metadata.ensure("labels").set(key, value.clone());
             }
-            if self.deletes_claims("whenDeleted") {
+            if self.deletes_claims("whenDeleted")
+                && controller_of(template).is_none()
+                && !self.is_name_taken(pass, ordinal)
+            {
                 metadata.push_item("ownerReferences", self.set.as_owner());
             }
 
