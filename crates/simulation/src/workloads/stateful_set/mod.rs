@@ -1,16 +1,16 @@
 //! Creates a StatefulSet's pods and claims by ascending ordinal, one by one or in batches. Updates
 //! and removes the pods by descending ordinal.
 
+mod claims;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use api::json::Fields;
 use features::{Change, Gate};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::cluster::object::{
-    Object, Resource, Round, controller_of, count, number, resolve_int_or_percent,
-};
+use crate::cluster::object::{Object, Resource, Round, count, number, resolve_int_or_percent};
 use crate::workloads::revisions::{self, RevisionHistory};
 use crate::{ReconcilePass, Verb};
 
@@ -171,12 +171,6 @@ impl StatefulSetPods<'_> {
             && pass.get_in_namespace(Resource::Pod, &self.pod_name(ordinal)).is_some()
     }
 
-    fn has_claims(&self, pass: &ReconcilePass<'_>, ordinal: i64) -> bool {
-        self.claims(ordinal).all(|(_, name)| {
-            pass.get_in_namespace(Resource::Claim, &name).is_some_and(|claim| !claim.is_deleted)
-        })
-    }
-
     fn pod_name(&self, ordinal: i64) -> String {
         format!("{}-{ordinal}", self.set.name())
     }
@@ -321,83 +315,5 @@ impl StatefulSetPods<'_> {
 
     fn message(&self, action: &str) -> String {
         format!("{action} {{name}} in StatefulSet {} successful", self.set.name())
-    }
-
-    /// Each claim template, with the name of its claim for one pod.
-    fn claims(&self, ordinal: i64) -> impl Iterator<Item = (&Value, String)> {
-        self.set.spec().items("volumeClaimTemplates").iter().map(move |template| {
-            (
-                template,
-                format!("{}-{}-{ordinal}", template["metadata"].text("name"), self.set.name()),
-            )
-        })
-    }
-
-    /// Creates the missing claims for one pod. Returns false if the pod must wait, because one of
-    /// its claims is being deleted or is still controlled by its former pod, or because the limits do not
-    /// allow creating all claims.
-    fn create_claims(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) -> bool {
-        self.claims(ordinal).all(|(template, name)| {
-            if let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) {
-                let pod = claim.controller().filter(|it| it.resource == Some(Resource::Pod));
-                return !claim.is_deleted
-                    && pod.is_none_or(|it| *it.name != self.pod_name(ordinal));
-            }
-            if !pass.may_create(Resource::Claim) {
-                return false;
-            }
-
-            let mut metadata = template["metadata"].clone();
-            metadata.set("name", name);
-            metadata.set("namespace", &*self.set.id.namespace);
-            for (key, value) in self.set.spec()["selector"].entries("matchLabels") {
-                metadata.ensure("labels").set(key, value.clone());
-            }
-            if self.deletes_claims("whenDeleted")
-                && controller_of(template).is_none()
-                && !self.is_name_taken(pass, ordinal)
-            {
-                metadata.push_item("ownerReferences", self.set.as_owner());
-            }
-
-            let claim = json!({ "metadata": metadata, "spec": template["spec"] });
-            pass.create(Resource::Claim, claim)
-                .event("SuccessfulCreate", self.message("create Claim"));
-            true
-        })
-    }
-
-    /// Whether the claim retention policy is `Delete` for `when` (`whenDeleted` or `whenScaled`).
-    fn deletes_claims(&self, when: &str) -> bool {
-        self.set.spec()["persistentVolumeClaimRetentionPolicy"][when] == "Delete"
-    }
-
-    /// Counts the claims of one pod against the limit on what one object may own.
-    fn count_claims(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) {
-        for (_, name) in self.claims(ordinal) {
-            if let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) {
-                pass.count_as_owned(claim);
-            }
-        }
-    }
-
-    /// Sets the owner references of one pod's claims, so that the garbage collector applies the
-    /// retention policy. `pod` is `None` if it is yet to be created.
-    /// Upstream: `UpdatePodClaimForRetentionPolicy`.
-    fn set_claim_owners(&self, pass: &mut ReconcilePass<'_>, ordinal: i64, pod: Option<&Object>) {
-        let goes_with_pod = !self.ordinals.contains(&ordinal) && self.deletes_claims("whenScaled");
-        let owner = if goes_with_pod {
-            pod
-        } else {
-            self.deletes_claims("whenDeleted").then_some(self.set)
-        };
-        let former = [self.set, pod.unwrap_or(self.set)];
-        for (_, name) in self.claims(ordinal) {
-            let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) else { continue };
-            if claim.controller().is_none_or(|other| former.iter().any(|it| it.uid() == other.uid))
-            {
-                pass.set_owner(claim, &former, owner);
-            }
-        }
     }
 }
