@@ -35,21 +35,12 @@ impl ClusterModel {
 }
 
 #[test]
-fn the_last_pod_of_a_batch_gets_the_rest_of_a_quota() {
-    let mut model = ClusterModel::new(0);
-    model.admission = |it| it.verb != Verb::Create || it.resource != Resource::Pod || it.pods < 4;
-    model.add_workload(Resource::StatefulSet, with_claims("Parallel", 9));
-    model.wait(30_000);
-    assert_eq!(model.names(Resource::Pod), ["a-0", "a-1", "a-2", "a-6"]);
-}
-
-#[test]
 fn a_refused_claim_does_not_hold_up_the_pods_that_have_theirs() {
     let mut model = ClusterModel::new(0);
-    model.admission = |it| !matches!(it.object["metadata"].text("name"), "d-a-3" | "d-a-4");
+    model.admission = |it| !matches!(it.object["metadata"].text("name"), "d-a-5" | "d-a-6");
     model.add_workload(Resource::StatefulSet, with_claims("Parallel", 9));
     model.wait(30_000);
-    assert_eq!(model.names(Resource::Pod), ["a-0", "a-1", "a-2", "a-5", "a-6"]);
+    assert_eq!(model.names(Resource::Pod), ["a-0", "a-1", "a-2", "a-3", "a-4"]);
 }
 
 #[test]

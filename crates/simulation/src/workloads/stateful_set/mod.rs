@@ -149,8 +149,7 @@ impl StatefulSetPods<'_> {
             self.maintain(pass, *ordinal, pod);
         }
 
-        // If a quota has room for only a part of the batch, its last pod usually wins.
-        let mut missing = Vec::from_iter(batch.rev().filter(|it| !self.pods.contains_key(it)));
+        let mut missing = Vec::from_iter(batch.filter(|it| !self.pods.contains_key(it)));
         missing.sort_by_cached_key(|ordinal| self.is_name_taken(pass, *ordinal));
         for ordinal in missing {
             // This comes first, because a create can fill the plan. If it is refused, the retry
