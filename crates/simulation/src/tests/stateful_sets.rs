@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::ClusterModel;
 use super::statuses::settled;
-use crate::{Id, Resource, Verb, new_storage_class};
+use crate::{Id, Resource, new_storage_class};
 
 const RETENTION: &str = "persistentVolumeClaimRetentionPolicy";
 
