@@ -9,8 +9,7 @@
 
 use serde_json::Value;
 
-use crate::decode::Mismatch;
-use crate::decode::canonical::check;
+use crate::decode::{Mismatch, check};
 use crate::schema::TypeDef;
 use crate::status::{Cause, GroupResource};
 
@@ -257,12 +256,6 @@ pub fn shown_path(path: &str, object: &Value) -> String {
     }
 
     let hidden = match follow(path, object) {
-        // Commas can split a URL's password into several keys, of which the last has the `@`.
-        (start, PathEnd::Found(Value::Object(owner)))
-            if owner.keys().any(|key| key.contains('@')) =>
-        {
-            Some(start)
-        }
         (_, PathEnd::Found(_)) => None,
         (start, PathEnd::NoName) => Some(start),
         (start, PathEnd::Missing) => first_odd_part(&path[start..]).map(|offset| start + offset),
@@ -294,7 +287,7 @@ fn hide_from(path: &str, start: usize) -> String {
 enum PathEnd<'v> {
     /// All keys are plain names. Holds the owner of the last key.
     Found(&'v Value),
-    /// At a key that is not a plain name.
+    /// At a key that is not a plain name, or that may be a part of a password.
     NoName,
     /// At a step that the object does not have.
     Missing,
@@ -325,7 +318,9 @@ fn follow<'v>(path: &str, object: &'v Value) -> (usize, PathEnd<'v>) {
         let after = &rest[key.len()..];
         let after = after.strip_prefix(']').unwrap_or(after);
         if after.is_empty() {
-            return (start, PathEnd::Found(node));
+            // Commas can split a URL's password into several keys, of which the last has the `@`.
+            let is_split = node.as_object().is_some_and(|it| it.keys().any(|it| it.contains('@')));
+            return (start, if is_split { PathEnd::NoName } else { PathEnd::Found(node) });
         }
         start = path.len() - after.strip_prefix(['.', '[']).unwrap_or(after).len();
         node = child;

@@ -84,7 +84,11 @@ impl RequestHandler for FilterChain {
         let directives = server.strict_transport_security.clone();
         SetResponseHeader::overriding(filters, STRICT_TRANSPORT_SECURITY, directives)
             .oneshot(request)
-            .map(|Ok(response)| response)
+            .map(|Ok(mut response)| {
+                // A Status can be megabytes long, and a slow client can hold its response up.
+                response.extensions_mut().remove::<Arc<RequestFailure>>();
+                response
+            })
     }
 
     fn handshake_failed(&self) {
@@ -97,10 +101,9 @@ impl RequestHandler for FilterChain {
 }
 
 /// Serves one request: runs the filters and the handler, and encodes their response.
-async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body> {
+pub(crate) async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body> {
     let record = Arc::clone(&received.record);
     let is_head = received.parts.method == Method::HEAD;
-    let is_loader = received.connection.is_loader;
     let log = AccessLog::of(&received);
     let failures = FailureReporter::of(server, &received);
     let trail = Trail::begin(server.audit.as_ref(), &record.audit);
@@ -119,9 +122,6 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     if let (Some(failures), Ok(response)) = (failures, &outcome) {
         failures.report(&record, response);
     }
-    // The loader may print the log's wording, which the encoded response lacks.
-    let loaded = outcome.as_ref().ok().filter(|_| is_loader);
-    let failure = loaded.and_then(|it| it.extensions().get::<Arc<RequestFailure>>().cloned());
 
     // Encoding a large response must not block the connection's thread. So the encoding is declared
     // as CPU-heavy work, and queues for a time slice.
@@ -142,10 +142,6 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
         && let Some(running) = running
     {
         response = response.map(|body| server.draining.send(body, running));
-    }
-    if is_loader {
-        response.extensions_mut().insert(Arc::clone(&record));
-        response.extensions_mut().insert(failure);
     }
     if let Some(log) = log {
         log.write(&record, &response);

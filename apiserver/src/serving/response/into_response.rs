@@ -95,8 +95,8 @@ impl IntoResponse for RequestFailure {
     }
 }
 
-/// The failure that a response reports. It can be read until the response is encoded.
-pub(crate) fn failure_of(response: &Response) -> Option<&RequestFailure> {
+/// The failure that a response reports. It can be read until the response goes to a connection.
+pub(crate) fn failure_of<B>(response: &Response<B>) -> Option<&RequestFailure> {
     response.extensions().get::<Arc<RequestFailure>>().map(Arc::as_ref)
 }
 

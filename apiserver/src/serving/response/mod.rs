@@ -240,7 +240,7 @@ pub(crate) fn encode(record: &RequestContext, mut response: Response<Body>) -> R
         return response;
     }
     let content = extensions.remove::<Content>();
-    let failure = extensions.remove::<Arc<RequestFailure>>();
+    let failure = extensions.get::<Arc<RequestFailure>>().cloned();
     if matches!(failure.as_deref(), Some(RequestFailure::TimedOut)) {
         insert_common(response.headers_mut(), record);
         return response;

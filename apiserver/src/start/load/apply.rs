@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use http::header::{CONTENT_TYPE, USER_AGENT};
-use http::{Method, Request};
+use http::{Method, Request, Response};
 use http_body_util::BodyExt as _;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
@@ -21,8 +21,9 @@ use validation::format::path_segment;
 use super::order::{API_SERVICE, CRD, NAMESPACE, POD, RBAC_GROUP, RESOURCE_QUOTA};
 use super::response::LoadResponse;
 use super::{Manifest, ManifestError, ManifestFault, dump};
-use crate::connections::{ConnectionInfo, IncomingBody, RequestHandler as _};
-use crate::serving::filters::FilterChain;
+use crate::connections::{ConnectionInfo, IncomingBody};
+use crate::serving::filters;
+use crate::serving::request::ReceivedRequest;
 use crate::serving::server::Server;
 use controllers::Simulation;
 use controllers::access::role_aggregation::has_own_rules;
@@ -58,7 +59,7 @@ pub(super) struct ObjectChange {
 
 /// Applies manifests.
 pub(crate) struct ManifestLoader<'a> {
-    pub(crate) service: FilterChain,
+    pub(crate) server: &'a Arc<Server>,
     pub(crate) connection: Arc<ConnectionInfo>,
     pub(crate) catalog: &'a Catalog,
     /// The enabled controllers. The loader never waits for a disabled controller.
@@ -74,7 +75,7 @@ impl<'a> ManifestLoader<'a> {
     /// authenticated as the user of `connection`.
     pub(crate) fn new(server: &'a Arc<Server>, connection: Arc<ConnectionInfo>) -> Self {
         Self {
-            service: FilterChain(Arc::clone(server)),
+            server,
             connection,
             catalog: &server.registry.catalog,
             controllers: &server.settings.controllers,
@@ -205,14 +206,15 @@ impl<'a> ManifestLoader<'a> {
 
     /// Passes a request through the server's filters.
     pub(super) fn serve(&self, request: Request<IncomingBody>) -> BoxFuture<'static, LoadResponse> {
-        let service = FilterChain(Arc::clone(&self.service.0));
-        let connection = Arc::clone(&self.connection);
+        let server = Arc::clone(self.server);
+        let received = ReceivedRequest::new(request, Arc::clone(&self.connection));
+        let record = Arc::clone(&received.record);
         // Box the future. Otherwise a program that spawns the startup future would hit rustc's
         // recursion limit.
         Box::pin(async move {
-            let (head, body) = service.serve(request, connection).boxed().await.into_parts();
+            let (head, body) = filters::serve(&server, received).boxed().await.into_parts();
             let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
-            LoadResponse { server: service.0, head, body }
+            LoadResponse { server, record, response: Response::from_parts(head, body) }
         })
     }
 

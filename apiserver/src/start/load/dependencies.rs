@@ -31,7 +31,7 @@ impl<'a> WaitingManifests<'a> {
     pub(super) fn new(loader: &'a ManifestLoader<'a>) -> Self {
         Self {
             loader,
-            rules: AdmissionSnapshot::read(&loader.service.0),
+            rules: AdmissionSnapshot::read(loader.server),
             objects: BTreeMap::new(),
             kinds: BTreeSet::new(),
             api_versions: BTreeSet::new(),

@@ -178,7 +178,7 @@ async fn drop_unusable_ips_and_ports(
     let is_taken = addresses(&service.object).iter().any(|address| {
         loader.find("networking.k8s.io/v1", "IPAddress", "", &address.to_string()).is_some()
     });
-    let range = loader.service.0.settings.generic.service_node_ports;
+    let range = loader.server.settings.generic.service_node_ports;
     let is_out_of_range = node_ports(&service.object).iter().any(|port| !range.offers(*port));
 
     if (is_new && is_taken) || loader.validation_error(service).await.is_some() {

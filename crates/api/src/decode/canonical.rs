@@ -69,8 +69,12 @@ pub fn decode(type_def: &TypeDef, tree: Tree) -> Result<Decoded, Mismatch> {
     reader.finish(value)
 }
 
-/// Decodes `tree` only for its strict decoding problems. A mismatch comes with its field's path.
-pub(crate) fn check(type_def: &TypeDef, tree: Tree) -> Result<Vec<String>, (String, Mismatch)> {
+/// Decodes `tree` only for its strict decoding problems.
+///
+/// # Errors
+///
+/// The path and the [`Mismatch`] of the first value that does not fit its type.
+pub fn check(type_def: &TypeDef, tree: Tree) -> Result<Vec<String>, (String, Mismatch)> {
     let mut reader = Decoder::default();
     // After an error, the reader's path is still that of the field.
     reader.structure(type_def, tree).map_err(|mismatch| (reader.path_text(), mismatch))?;

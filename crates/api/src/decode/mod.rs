@@ -2,7 +2,7 @@
 //! order, then by the type's schema.
 
 mod bytes;
-pub(crate) mod canonical;
+mod canonical;
 mod go_names;
 mod syntax;
 mod tree;
@@ -13,7 +13,7 @@ pub use bytes::{canonical_base64, decode_base64};
 pub use canonical::in_place::decode_in_place;
 pub(crate) use canonical::is_empty;
 pub use canonical::zero_time::ZERO_TIME;
-pub use canonical::{Decoded, Mismatch, decode, decode_value};
+pub use canonical::{Decoded, Mismatch, check, decode, decode_value};
 pub use go_names::declared_name;
 pub use tree::{SyntaxError, Tree, kind_of, parse_json};
 

@@ -3,15 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::node::{self, Node, NodeContent, NodeId};
-use super::resolve::TypedScalar;
 
 /// The lines of a value and of its children. An alias is a leaf: its content is not included.
 #[derive(Debug, Default)]
 pub struct Outline {
     /// The line of the value's key, or of the value itself if it has no key. Starts at 0.
     pub line: usize,
-    /// The value's JSON type; empty for an alias or an invalid scalar.
-    kind: &'static str,
     fields: BTreeMap<String, Self>,
     items: Vec<Self>,
 }
@@ -24,22 +21,19 @@ impl Outline {
     }
 
     fn of_node(nodes: &[Node], id: NodeId, line: usize) -> Self {
-        let outline = |kind| Self { line, kind, ..Self::default() };
+        let leaf = Self { line, ..Self::default() };
         match &nodes[id].content {
-            NodeContent::Scalar(scalar) => outline(
-                scalar.typed().and_then(TypedScalar::into_tree).map_or("", |tree| tree.kind()),
-            ),
-            NodeContent::Alias { .. } => outline(""),
+            NodeContent::Scalar(_) | NodeContent::Alias { .. } => leaf,
             NodeContent::Sequence(items) => {
                 let items = items.iter().map(|item| Self::of_node(nodes, *item, nodes[*item].line));
-                Self { items: items.collect(), ..outline("array") }
+                Self { items: items.collect(), ..leaf }
             }
             NodeContent::Mapping(children) => {
                 let fields = children.as_chunks().0.iter().filter_map(|&[key, value]| {
                     let NodeContent::Scalar(name) = &nodes[key].content else { return None };
                     Some((name.typed().ok()?.name()?, Self::of_node(nodes, value, nodes[key].line)))
                 });
-                Self { fields: fields.collect(), ..outline("object") }
+                Self { fields: fields.collect(), ..leaf }
             }
         }
     }
@@ -64,19 +58,5 @@ impl Outline {
                 .find_map(|at| Some((self.fields.get(&path[..at])?, &path[at..]))),
         };
         step.map_or(self, |(inner, rest)| inner.nearest(rest))
-    }
-
-    /// Finds the first value of the JSON type `kind` at a path from one of Go's decoding errors.
-    /// Such a path omits indexes and map keys, and includes the names of embedded structs.
-    pub fn of_type(&self, names: &[&str], kind: &str) -> Option<&Self> {
-        let in_items = || self.items.iter().find_map(|item| item.of_type(names, kind));
-        match names.split_first() {
-            None if self.kind == kind => Some(self),
-            None => self.fields.values().chain(&self.items).find(|inner| inner.kind == kind),
-            Some((name, rest)) if name.starts_with(char::is_uppercase) => self.of_type(rest, kind),
-            Some((name, rest)) => {
-                self.fields.get(*name).and_then(|inner| inner.of_type(rest, kind)).or_else(in_items)
-            }
-        }
     }
 }

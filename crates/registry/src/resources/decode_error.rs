@@ -1,7 +1,7 @@
 //! Why a document is not an object of a resource.
 
-use api::decode::Mismatch;
-use api::loggable;
+use api::decode::{Mismatch, check};
+use api::loggable::{HIDDEN_MESSAGE, expectation, may_hold_password, shown_mismatch, shown_path};
 use api::schema::TypeDef;
 use serde_json::Value;
 use validation::field::Error;
@@ -28,17 +28,22 @@ impl DecodeError {
     /// The error about `object` in the words of the log, which quote no value.
     #[must_use]
     pub fn without_values(&self, type_def: &TypeDef, object: &Value) -> String {
-        let mismatch = || loggable::shown_mismatch(type_def, object);
         match self {
-            Self::Mismatch(own) => mismatch().unwrap_or_else(|| loggable::expectation(own)),
-            Self::NotAnObject(_) => "an object is needed".to_owned(),
+            Self::Mismatch(own) => shown_mismatch(type_def, object).unwrap_or(expectation(own)),
             Self::Embedded(error) => {
-                format!("{}: {}", loggable::shown_path(&error.field, object), error.rule)
+                format!("{}: {}", shown_path(&error.field, object), error.rule)
             }
             // The type does not describe this part, so only the message can name its field.
-            Self::Untyped(message) if !loggable::may_hold_password(message) => message.clone(),
-            Self::Untyped(_) => loggable::HIDDEN_MESSAGE.to_owned(),
+            Self::Untyped(message) if !may_hold_password(message) => message.clone(),
+            Self::Untyped(_) | Self::NotAnObject(_) => HIDDEN_MESSAGE.to_owned(),
         }
+    }
+
+    /// The path of the value in `object` that does not fit its type. Its keys may be values.
+    #[must_use]
+    pub fn path(&self, type_def: &TypeDef, object: &Value) -> Option<String> {
+        let Self::Mismatch(_) = self else { return None };
+        check(type_def, object.clone().into()).err().map(|(path, _)| path)
     }
 
     /// Whether decoding failed because of `mismatch`.

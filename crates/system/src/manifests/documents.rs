@@ -219,13 +219,11 @@ fn yaml_document(line: usize, source: &str) -> Document<'_> {
     match yaml::read_manifest(source) {
         Ok((tree, repeated)) => {
             let hides_keys = !repeated.is_empty() && has_faulty_secret(&tree);
+            let shows = |key: &str| !hides_keys && !may_hold_password(key);
             let written_twice = repeated.into_iter().filter(|key| !key.is_merged);
             let repeated_keys = written_twice.map(|repeated| Remark {
                 line: line + repeated.line,
-                message: match repeated.has_value
-                    && !hides_keys
-                    && !may_hold_password(&repeated.key)
-                {
+                message: match repeated.has_value && shows(&repeated.key) {
                     true => format!("key {} already set in map", repeated.key),
                     false => "key already set in map".to_owned(),
                 },

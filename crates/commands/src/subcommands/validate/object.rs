@@ -46,7 +46,9 @@ pub(in crate::subcommands) fn validate(
         }
         Err(why) => {
             let loggable = why.without_values(resource.type_def(), &written);
-            return (None, vec![Problem::printed_as(why.to_string(), loggable)]);
+            let problem = Problem::printed_as(why.to_string(), loggable);
+            let hidden_path = why.path(resource.type_def(), &written);
+            return (None, vec![Problem { hidden_path, ..problem }]);
         }
     };
 

@@ -78,7 +78,7 @@ pub(in crate::subcommands) struct Problem {
     /// Text that lists `versions` after `message`, which stays exactly as the server words it.
     #[serde(skip)]
     pub(super) suffix: String,
-    /// The path that decides `line`, if `field` must not show all of it.
+    /// The path that decides `line`, if `field` does not have all of it.
     #[serde(skip)]
     pub(super) hidden_path: Option<String>,
     /// `field` and `message` in the words of the server's log, if they may quote too much.

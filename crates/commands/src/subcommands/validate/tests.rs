@@ -197,6 +197,8 @@ items:
         (format!("{CONFIG_MAP}---\n# two\n{}", pod.replace("80", "0")), 21),
         (data.to_owned(), 4),
         (data.replace("\"b.c\": 1", "\"b.c d\": \"\""), 4),
+        (data.replace("b.c", "é@c"), 4),
+        (CRD.replace("max: {type: integer}", "max: {type: integer, maximum: é}"), 23),
     ] {
         let report: Value =
             serde_json::from_str(&validate(&["-", "-o", "json"], &text).text).unwrap();
