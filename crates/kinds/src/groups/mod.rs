@@ -26,6 +26,7 @@ mod storagemigration;
 use crate::kind::Kind;
 
 pub use self::core::pod::defaults::image::{ImageError, image_error};
+pub use apps::defaults::TEMPLATE_GENERATION;
 pub use batch::schedule::{CronField, Schedule};
 
 /// Looks up a kind's row by group and kind name.

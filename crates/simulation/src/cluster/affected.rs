@@ -193,8 +193,8 @@ fn add_dependents<'a>(
             );
         }
         Resource::ReplicaSet | Resource::Revision if owner.is_none() => {
-            let may_adopt = |other: &&Object| other.id.resource != Resource::Budget;
-            found.extend(cluster.selecting(object).filter(may_adopt));
+            let adopters = [Resource::Deployment, Resource::StatefulSet, Resource::DaemonSet];
+            found.extend(cluster.selecting(object).filter(|it| adopters.contains(&it.id.resource)));
         }
         Resource::Service => found.extend(cluster.get(Resource::Endpoints, namespace, name)),
         Resource::Endpoints => found.extend(cluster.get(Resource::Service, namespace, name)),

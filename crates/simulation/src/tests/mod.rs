@@ -33,6 +33,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use fastrand::Rng;
+use kinds::groups::TEMPLATE_GENERATION;
 use serde_json::{Value, json};
 
 use crate::cluster::Source;
@@ -41,7 +42,6 @@ use crate::nodes::node::LEASES;
 use crate::reconcile::bounds::{PLAN_MAX, units};
 use crate::reconcile::{Memory, Recorded, Refusal, Run};
 use crate::scheduler::{Offer, Round};
-use crate::workloads::daemon_set;
 use crate::{CONTROLLERS, Cluster, Id, Millis, Program, Resource, Verb, Write, new_node, time};
 
 /// A work queue key: an object, and the index of a controller in `CONTROLLERS`.
@@ -168,11 +168,11 @@ impl ClusterModel {
         }
         object["metadata"]["generation"] =
             (old.generation() + i64::from(object["spec"] != *old.spec())).into();
-        if let Some(count) = old.annotation(daemon_set::GENERATION)
+        if let Some(count) = old.annotation(TEMPLATE_GENERATION)
             && object["spec"]["template"] != old.spec()["template"]
         {
             let count = count.parse::<i64>().unwrap() + 1;
-            object["metadata"]["annotations"].set(daemon_set::GENERATION, count.to_string());
+            object["metadata"]["annotations"].set(TEMPLATE_GENERATION, count.to_string());
         }
         self.store(id, object);
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
+use kinds::groups::TEMPLATE_GENERATION;
 use serde_json::{Value, json};
 
 use crate::cluster::object::{Object, Resource, Round, count, resolve_int_or_percent};
@@ -11,8 +12,7 @@ use crate::scheduler::placement::{BLOCKING, NodeConstraints, REQUIRED};
 use crate::workloads::revisions::{self, POD_LABEL, RevisionHistory, next_to_replace};
 use crate::{Millis, ReconcilePass};
 
-/// The annotation in which the server counts the changes of the template, and a pod's copy of it.
-pub(crate) const GENERATION: &str = "deprecated.daemonset.template.generation";
+/// A pod's copy of its DaemonSet's [`TEMPLATE_GENERATION`].
 const GENERATION_LABEL: &str = "pod-template-generation";
 
 /// The taints `node.kubernetes.io/…` that every daemon tolerates.
@@ -153,7 +153,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
 /// another template for its own. Upstream: `IsPodUpdated`.
 fn is_updated(set: &Object, hash: &str, pod: &Object) -> bool {
     let generation = pod.labels().text(GENERATION_LABEL);
-    revisions::of_pod(pod) == hash || set.annotation(GENERATION) == Some(generation)
+    revisions::of_pod(pod) == hash || set.annotation(TEMPLATE_GENERATION) == Some(generation)
 }
 
 /// Sorts bound pods first, and then the oldest. Times are in whole seconds, so pods of several
@@ -225,7 +225,7 @@ fn new_daemon_pod(pass: &ReconcilePass<'_>, hash: &str) -> Value {
     let mut pod = pass.new_pod(pass.object.spec().member("template"));
     let labels = pod["metadata"].ensure("labels");
     labels.set(POD_LABEL, hash);
-    labels.set(GENERATION_LABEL, pass.object.annotation(GENERATION).unwrap_or("1"));
+    labels.set(GENERATION_LABEL, pass.object.annotation(TEMPLATE_GENERATION).unwrap_or("1"));
     let spec = pod.ensure("spec");
     for (taint, effect) in TOLERATED
         .into_iter()

@@ -9,7 +9,7 @@ use crate::groups::core::persistent_volume_claim;
 use crate::groups::core::pod::workload::with_spec;
 
 /// The annotation that counts changes to a DaemonSet's pod template.
-pub(super) const TEMPLATE_GENERATION: &str = "deprecated.daemonset.template.generation";
+pub const TEMPLATE_GENERATION: &str = "deprecated.daemonset.template.generation";
 
 /// Upstream: `SetDefaults_Deployment`.
 pub(super) fn default_deployment(object: &mut Value) {

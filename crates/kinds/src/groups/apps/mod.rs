@@ -1,6 +1,6 @@
 //! API group `apps`.
 
-mod defaults;
+pub(super) mod defaults;
 mod status;
 mod table;
 mod validation;

@@ -68,7 +68,7 @@ pub(super) fn of(
         return status;
     }
 
-    if deployment.spec()["progressDeadlineSeconds"] == i32::MAX {
+    if has_no_deadline(deployment) {
         conditions::remove(&mut status, PROGRESSING);
     } else if !creates && let Some(condition) = progress_condition(pass, &sets.name, &status) {
         set_condition(&mut status, condition, &now);
@@ -85,6 +85,11 @@ pub(super) fn of(
     status
 }
 
+/// The largest value of `progressDeadlineSeconds` turns the Progressing condition off.
+fn has_no_deadline(deployment: &Object) -> bool {
+    deployment.spec()["progressDeadlineSeconds"] == i32::MAX
+}
+
 /// Whether all replicas are updated and available, and no old replicas remain.
 /// Upstream: `DeploymentComplete`.
 pub(super) fn is_complete(deployment: &Object, status: &Value) -> bool {
@@ -99,7 +104,7 @@ fn start_or_pause_condition(
     sets: &ReplicaSets<'_>,
     creates: bool,
 ) -> Option<Value> {
-    if pass.object.spec()["progressDeadlineSeconds"] == i32::MAX {
+    if has_no_deadline(pass.object) {
         return None;
     }
     let reason = conditions::find(pass.object.status(), PROGRESSING).text("reason");
