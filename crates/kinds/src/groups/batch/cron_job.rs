@@ -94,8 +94,8 @@ fn validate_cron_job(errors: &mut Errors, object: &Value) {
 
 fn validate_schedule(errors: &mut Errors, schedule: &str, path: &Path) {
     if let Err(text) = schedule::check(schedule) {
-        let detail = Detail::with_rule(text, "must be five cron fields, or a macro such as @daily");
-        errors.push(Error::invalid(path, schedule, detail));
+        let rule = "must be five cron fields, a macro such as @daily, or @every with h, m or s";
+        errors.push(Error::invalid(path, schedule, Detail::with_rule(text, rule)));
     }
     if schedule.contains("TZ") {
         let detail = "cannot use TZ or CRON_TZ in schedule, use timeZone field instead";
