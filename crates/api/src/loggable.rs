@@ -119,6 +119,13 @@ pub fn may_hold_password(text: &str) -> bool {
     text.contains('@') || text.contains("://")
 }
 
+/// Whether a pattern or an expression may have a URL with a password. It is narrower than
+/// [`may_hold_password`], because `https://` alone, or an `@` alone, is common in them.
+#[must_use]
+pub fn has_url_with_user(source: &str) -> bool {
+    source.split_once("://").is_some_and(|(_, rest)| rest.contains('@'))
+}
+
 /// Whether `path` ends in a map's key that may be a part of a value, as in `data[pa!ss]`.
 #[must_use]
 pub fn ends_in_hidden_key(path: &str) -> bool {

@@ -58,6 +58,7 @@ fn an_error_names_its_cause_but_no_value() {
         (POD, "{name: c, env: [{name: A, value: a,amqp://u:V@b}]}", "env[0].<hidden>"),
         (POD, "{name: c, env: [{name: A, value: a,xV}]}", "env[0].<hidden>"),
         (POD, "{name: c, image: i, workingDir: a,xV}", "containers[0].<hidden>"),
+        (POD, "{name: c, image: amqp://u:é,xV: y,z@b}", "containers[0].<hidden>"),
         (POD, "{name: c, resources: {limits: {cpu: xV}}}", "expected a quantity"),
         (LEASE, "spec: {renewTime: xV}", "expected a time"),
         (POD, "{name: c, env: [{name: A, value: amqp://u:xV,éV@b}]}", ".<hidden>"),
@@ -176,6 +177,50 @@ fn a_slip_in_a_custom_resource_or_its_pattern_is_named() {
     ] {
         let log = load(pattern, field, value);
         assert!(log.contains(cause), "{log}");
+    }
+}
+
+#[test]
+fn a_compile_error_names_its_problem_but_no_password_in_its_source() {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Memory);
+    let definition = |keyword: &str, value: serde_json::Value| {
+        let properties = json!({ "url": { "type": "string", keyword: value } });
+        let schema = json!({ "type": "object", "properties": properties });
+        crd("widgets", "Widget", &[crd_version("v1", &schema)])
+    };
+    let pattern = |text: &str| definition("pattern", json!(text));
+    let rule = |rule| definition("x-kubernetes-validations", json!([rule]));
+    let policy = |spec| {
+        json!({ "apiVersion": "admissionregistration.k8s.io/v1",
+            "kind": "ValidatingAdmissionPolicy", "metadata": { "name": "a" }, "spec": spec })
+    };
+    let url = format!("amqp://u:é{MARKER}@h");
+    let wrong = format!("'{url}'.sise() > 0");
+    let undeclared = "undeclared reference to 'sise'";
+    let device_class = json!({ "apiVersion": "resource.k8s.io/v1", "kind": "DeviceClass",
+        "metadata": { "name": "a" }, "spec": { "selectors": [{ "cel": { "expression": wrong } }] } });
+
+    for (object, cause) in [
+        (pattern(&format!("{url}(")), "isn't: missing closing )"),
+        (pattern(&url.replace(":é", ":[é")), "isn't: missing closing ]"),
+        (pattern("^(?!http://)"), "unsupported Perl syntax: `(?!`"),
+        (rule(json!({ "rule": wrong })), undeclared),
+        (rule(json!({ "rule": "true", "messageExpression": wrong })), undeclared),
+        (rule(json!({ "rule": format!("self == '{url}") })), "compilation failed"),
+        (rule(json!({ "rule": format!("'{}'", url.replace('@', "\\q@")) })), "compilation failed"),
+        (rule(json!({ "rule": "self.startWith('https://')" })), "| self.startWith('https://')"),
+        (rule(json!({ "rule": "self in [1]" })), "no matching overload for '@in'"),
+        (policy(json!({ "validations": [{ "expression": wrong }] })), undeclared),
+        (policy(json!({ "matchConditions": [{ "name": "a", "expression": wrong }] })), undeclared),
+        (device_class, undeclared),
+    ] {
+        fs::write(folder.path().join("secret"), object.to_string()).unwrap();
+        for command in [&LOAD[..], &["validate", "secret"]] {
+            let ended = launch.run_to_end(command).unwrap();
+            let output = ended.stdout + &ended.stderr;
+            assert!(output.contains(cause) && !output.contains(MARKER), "{object}: {output}");
+        }
     }
 }
 
