@@ -114,12 +114,6 @@ impl PatternError {
         Self { reason, part: part.to_owned() }
     }
 
-    /// What is wrong, without the part of the pattern that the message quotes.
-    #[must_use]
-    pub fn reason(&self) -> &'static str {
-        self.reason
-    }
-
     pub(crate) fn is_too_large(&self) -> bool {
         self.reason == TOO_LARGE
     }

@@ -2,10 +2,6 @@
 
 use std::borrow::Cow;
 
-use api::loggable::{has_url_with_user, may_hold_password};
-
-const HIDDEN_COMPILE_ERROR: &str = "compilation failed (not shown, as it may quote a password)";
-
 /// The explanation of an error. A constant cannot quote a value, so the log shows it as the broken
 /// rule. A `String` can, and is left out of the log unless [`Detail::rule`] marks it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,18 +21,6 @@ impl Detail {
     #[must_use]
     pub fn with_rule(text: String, rule: impl Into<Cow<'static, str>>) -> Self {
         Self { text, rule: rule.into() }
-    }
-
-    /// The compile error of a CEL expression. Its first line names a problem, and the next quotes
-    /// the source. If the source may have a password, the log gets at most the first line.
-    #[must_use]
-    pub fn of_compile_error(text: String) -> Self {
-        if !has_url_with_user(&text) {
-            return Self::rule(text);
-        }
-        let problem = text.lines().next().filter(|line| !may_hold_password(line));
-        let rule = problem.unwrap_or(HIDDEN_COMPILE_ERROR).to_owned();
-        Self::with_rule(text, rule)
     }
 }
 

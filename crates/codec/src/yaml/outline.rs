@@ -52,10 +52,11 @@ impl Outline {
                 let item = key.parse().ok().and_then(|index: usize| self.items.get(index));
                 item.or_else(|| self.fields.get(key)).map(|inner| (inner, rest))
             }
-            // A field name may contain dots, so try each prefix of the path as the name.
-            None => (path.match_indices(['.', '[']).map(|(at, _)| at).chain([path.len()]))
-                .take(64)
-                .find_map(|at| Some((self.fields.get(&path[..at])?, &path[at..]))),
+            // A name may contain dots, as the label `app.kubernetes.io/name` does beside `app`. So
+            // take the longest prefix of the path that is a name.
+            None => (path.match_indices(['.', '[']).map(|(at, _)| at).take(64).chain([path.len()]))
+                .filter_map(|at| Some((self.fields.get(&path[..at])?, &path[at..])))
+                .last(),
         };
         step.map_or(self, |(inner, rest)| inner.nearest(rest))
     }

@@ -246,16 +246,18 @@ impl SchemaWalker<'_> {
             checked.cost.saturating_mul(scope.cardinality.unwrap_or(checked.cardinality_max));
         self.add_cost(errors, cost, "estimated rule cost", &rule_path);
         if let Some(problem) = &checked.problem {
-            let detail = Detail::of_compile_error(problem.clone());
-            errors.push(Error::invalid(&rule_path, bad_value(), detail));
+            errors.push(Error::invalid(&rule_path, bad_value(), Detail::rule(problem.clone())));
         }
 
         let message_path = path.child("messageExpression");
         match &checked.message {
             None => {}
             Some(Err(problem)) => {
-                let detail = Detail::of_compile_error(problem.clone());
-                errors.push(Error::invalid(&message_path, bad_value(), detail));
+                errors.push(Error::invalid(
+                    &message_path,
+                    bad_value(),
+                    Detail::rule(problem.clone()),
+                ));
             }
             Some(Ok(cost)) => {
                 self.add_cost(errors, *cost, "estimated messageExpression cost", &message_path);

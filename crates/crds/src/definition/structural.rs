@@ -3,7 +3,6 @@
 //! only constrain fields that are declared outside of them.
 
 use api::json::Fields;
-use api::loggable::has_url_with_user;
 use expressions::pattern::Pattern;
 use serde_json::Value;
 use validation::field::{Detail, Error, ErrorList, Path};
@@ -216,17 +215,10 @@ fn check_value_validation(
     if !pattern.is_empty()
         && let Err(error) = Pattern::compile(pattern)
     {
-        let text = format!("{INVALID_PATTERN}: {error}");
-        let detail = if has_url_with_user(pattern) {
-            Detail::with_rule(text, format!("{INVALID_PATTERN}: {}", error.reason()))
-        } else {
-            Detail::rule(text)
-        };
-        errors.push(Error::invalid(&path.child("pattern"), pattern, detail));
+        let detail = format!("must be a valid regular expression, but isn't: {error}");
+        errors.push(Error::invalid(&path.child("pattern"), pattern, Detail::rule(detail)));
     }
 }
-
-const INVALID_PATTERN: &str = "must be a valid regular expression, but isn't";
 
 /// Keywords that are forbidden inside `allOf`, `anyOf`, `oneOf` and `not`, with their messages.
 const FORBIDDEN: [(&str, &str); 12] = [

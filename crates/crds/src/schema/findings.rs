@@ -60,7 +60,7 @@ fn finish(schema: &Schema, mut errors: ErrorList, object: &Value, old: Option<&V
             tolerated = found.tolerated;
         }
         Err(error) => {
-            let detail = Detail::of_compile_error(format!("rule compile error: {error}"));
+            let detail = Detail::rule(format!("rule compile error: {error}"));
             errors.push(Error::invalid(&Path::nil(), Shown::omitted(), detail));
         }
     }

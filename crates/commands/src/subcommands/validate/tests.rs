@@ -198,6 +198,7 @@ items:
         (data.to_owned(), 4),
         (data.replace("\"b.c\": 1", "\"b.c d\": \"\""), 4),
         (data.replace("b.c", "é@c"), 4),
+        (data.replace("b.c", "a.é"), 4),
         (CRD.replace("max: {type: integer}", "max: {type: integer, maximum: é}"), 23),
     ] {
         let report: Value =
