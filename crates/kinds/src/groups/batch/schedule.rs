@@ -101,13 +101,9 @@ fn parse_descriptor(descriptor: &str) -> Result<Schedule, String> {
         return Schedule::parse(fields);
     }
     match descriptor.strip_prefix("@every ") {
-        Some(duration) if let Ok(nanos) = api::time::parse_go_duration(duration) => {
-            Ok(Schedule::Every(nanos))
-        }
-        Some(duration) => Err(format!(
-            "failed to parse duration {descriptor}: time: invalid duration {}",
-            api::quote::go_quote(duration)
-        )),
+        Some(duration) => api::time::parse_go_duration(duration)
+            .map(Schedule::Every)
+            .map_err(|why| format!("failed to parse duration {descriptor}: {why}")),
         None => Err(format!("unrecognized descriptor: {descriptor}")),
     }
 }
@@ -218,6 +214,10 @@ mod tests {
                 "failed to parse int from x: strconv.Atoi: parsing \"x\": invalid syntax",
             ),
             ("@never", "unrecognized descriptor: @never"),
+            (
+                "@every 1d",
+                r#"failed to parse duration @every 1d: time: unknown unit "d" in duration "1d""#,
+            ),
         ] {
             assert_eq!(check(schedule).unwrap_err(), text, "{schedule}");
         }
