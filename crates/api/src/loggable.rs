@@ -119,13 +119,6 @@ pub fn may_hold_password(text: &str) -> bool {
     text.contains('@') || text.contains("://")
 }
 
-/// Whether a pattern or an expression may have a URL with a password. It is narrower than
-/// [`may_hold_password`], because `https://` alone, or an `@` alone, is common in them.
-#[must_use]
-pub fn has_url_with_user(source: &str) -> bool {
-    source.split_once("://").is_some_and(|(_, rest)| rest.contains('@'))
-}
-
 /// Whether `path` ends in a map's key that may be a part of a value, as in `data[pa!ss]`.
 #[must_use]
 pub fn ends_in_hidden_key(path: &str) -> bool {
@@ -326,7 +319,8 @@ fn follow<'v>(path: &str, object: &'v Value) -> (usize, PathEnd<'v>) {
         let after = after.strip_prefix(']').unwrap_or(after);
         if after.is_empty() {
             // Commas can split a URL's password into several keys, of which the last has the `@`.
-            let is_split = node.as_object().is_some_and(|it| it.keys().any(|it| it.contains('@')));
+            let is_split =
+                node.as_object().is_some_and(|map| map.keys().any(|it| it.contains('@')));
             return (start, if is_split { PathEnd::NoName } else { PathEnd::Found(node) });
         }
         start = path.len() - after.strip_prefix(['.', '[']).unwrap_or(after).len();

@@ -181,7 +181,7 @@ fn a_slip_in_a_custom_resource_or_its_pattern_is_named() {
 }
 
 #[test]
-fn a_compile_error_names_its_problem_but_no_password_in_its_source() {
+fn a_compile_error_is_printed_unless_its_source_has_a_url_with_a_user() {
     let folder = tempfile::tempdir().unwrap();
     let launch = launch(folder.path(), Backend::Memory);
     let definition = |keyword: &str, value: serde_json::Value| {
@@ -197,23 +197,23 @@ fn a_compile_error_names_its_problem_but_no_password_in_its_source() {
     };
     let url = format!("amqp://u:é{MARKER}@h");
     let wrong = format!("'{url}'.sise() > 0");
-    let undeclared = "undeclared reference to 'sise'";
+    let hidden = "FieldValueInvalid: does not compile";
     let device_class = json!({ "apiVersion": "resource.k8s.io/v1", "kind": "DeviceClass",
         "metadata": { "name": "a" }, "spec": { "selectors": [{ "cel": { "expression": wrong } }] } });
 
     for (object, cause) in [
-        (pattern(&format!("{url}(")), "isn't: missing closing )"),
-        (pattern(&url.replace(":é", ":[é")), "isn't: missing closing ]"),
-        (pattern("^(?!http://)"), "unsupported Perl syntax: `(?!`"),
-        (rule(json!({ "rule": wrong })), undeclared),
-        (rule(json!({ "rule": "true", "messageExpression": wrong })), undeclared),
-        (rule(json!({ "rule": format!("self == '{url}") })), "compilation failed"),
-        (rule(json!({ "rule": format!("'{}'", url.replace('@', "\\q@")) })), "compilation failed"),
-        (rule(json!({ "rule": "self.startWith('https://')" })), "| self.startWith('https://')"),
-        (rule(json!({ "rule": "self in [1]" })), "no matching overload for '@in'"),
-        (policy(json!({ "validations": [{ "expression": wrong }] })), undeclared),
-        (policy(json!({ "matchConditions": [{ "name": "a", "expression": wrong }] })), undeclared),
-        (device_class, undeclared),
+        (pattern(&format!("{url}(")), hidden),
+        (pattern(&url.replace(":é", ":[é").replace('/', "\\/")), hidden),
+        (rule(json!({ "rule": wrong })), hidden),
+        (rule(json!({ "rule": "true", "messageExpression": wrong })), hidden),
+        (rule(json!({ "rule": format!("self.find('{}')", url.replace(":é", ":[é")) })), hidden),
+        (rule(json!({ "rule": format!("self == '{}'", url.replace('é', "é'")) })), hidden),
+        (policy(json!({ "validations": [{ "expression": wrong }] })), hidden),
+        (policy(json!({ "matchConditions": [{ "name": "a", "expression": wrong }] })), hidden),
+        (device_class, hidden),
+        (pattern("^(https://|git@)(?!x)"), "unsupported Perl syntax: `(?!`"),
+        (rule(json!({ "rule": "self == 'https://' && self == 'git@" })), "error at: ''git@'"),
+        (rule(json!({ "rule": "self == 'https://' || self in [1]" })), "overload for '@in'"),
     ] {
         fs::write(folder.path().join("secret"), object.to_string()).unwrap();
         for command in [&LOAD[..], &["validate", "secret"]] {

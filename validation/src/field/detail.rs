@@ -2,6 +2,9 @@
 
 use std::borrow::Cow;
 
+const HIDDEN_COMPILE_ERROR: &str =
+    "does not compile (the error may quote a password, so only a client such as kubectl gets it)";
+
 /// The explanation of an error. A constant cannot quote a value, so the log shows it as the broken
 /// rule. A `String` can, and is left out of the log unless [`Detail::rule`] marks it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +24,17 @@ impl Detail {
     #[must_use]
     pub fn with_rule(text: String, rule: impl Into<Cow<'static, str>>) -> Self {
         Self { text, rule: rule.into() }
+    }
+
+    /// The `error` of compiling a pattern or a CEL expression. It can quote any part of `source`, so
+    /// it is a rule only if that has no URL with a user. A URL ends at a space or a `|`, because
+    /// `^(https://|git@)` is common, and its slashes may be escaped.
+    #[must_use]
+    pub fn of_compile_error(source: &str, error: String) -> Self {
+        let source = source.replace('\\', "");
+        let mut urls = source.split([' ', '\n', '|']).filter_map(|word| word.split_once("://"));
+        let has_user = urls.any(|(_, rest)| rest.contains('@'));
+        if has_user { Self::with_rule(error, HIDDEN_COMPILE_ERROR) } else { Self::rule(error) }
     }
 }
 

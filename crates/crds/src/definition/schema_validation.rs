@@ -246,18 +246,17 @@ impl SchemaWalker<'_> {
             checked.cost.saturating_mul(scope.cardinality.unwrap_or(checked.cardinality_max));
         self.add_cost(errors, cost, "estimated rule cost", &rule_path);
         if let Some(problem) = &checked.problem {
-            errors.push(Error::invalid(&rule_path, bad_value(), Detail::rule(problem.clone())));
+            let detail = Detail::of_compile_error(rule.text("rule"), problem.clone());
+            errors.push(Error::invalid(&rule_path, bad_value(), detail));
         }
 
         let message_path = path.child("messageExpression");
         match &checked.message {
             None => {}
             Some(Err(problem)) => {
-                errors.push(Error::invalid(
-                    &message_path,
-                    bad_value(),
-                    Detail::rule(problem.clone()),
-                ));
+                let source = rule.text("messageExpression");
+                let detail = Detail::of_compile_error(source, problem.clone());
+                errors.push(Error::invalid(&message_path, bad_value(), detail));
             }
             Some(Ok(cost)) => {
                 self.add_cost(errors, *cost, "estimated messageExpression cost", &message_path);

@@ -215,8 +215,9 @@ fn check_value_validation(
     if !pattern.is_empty()
         && let Err(error) = Pattern::compile(pattern)
     {
-        let detail = format!("must be a valid regular expression, but isn't: {error}");
-        errors.push(Error::invalid(&path.child("pattern"), pattern, Detail::rule(detail)));
+        let text = format!("must be a valid regular expression, but isn't: {error}");
+        let detail = Detail::of_compile_error(pattern, text);
+        errors.push(Error::invalid(&path.child("pattern"), pattern, detail));
     }
 }
 

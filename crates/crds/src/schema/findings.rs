@@ -60,7 +60,9 @@ fn finish(schema: &Schema, mut errors: ErrorList, object: &Value, old: Option<&V
             tolerated = found.tolerated;
         }
         Err(error) => {
-            let detail = Detail::rule(format!("rule compile error: {error}"));
+            // The rule's source is not at hand, so judge what the error quotes of it.
+            let text = format!("rule compile error: {error}");
+            let detail = Detail::of_compile_error(&text, text.clone());
             errors.push(Error::invalid(&Path::nil(), Shown::omitted(), detail));
         }
     }

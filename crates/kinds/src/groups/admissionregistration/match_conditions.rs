@@ -35,7 +35,8 @@ pub(super) fn check_conditions(
         if text.is_empty() {
             errors.push(Error::required(&at, ""));
         } else if let Some(problem) = problems.get(&index) {
-            errors.push(Error::invalid(&at, text, Detail::rule((*problem).to_owned())));
+            let detail = Detail::of_compile_error(text, (*problem).to_owned());
+            errors.push(Error::invalid(&at, text, detail));
         }
 
         if !checks::required(errors, condition, &path, "name") {
@@ -57,9 +58,8 @@ fn check_release(errors: &mut Errors, parent: &Value, path: &Path) {
         match (name.as_str(), value) {
             ("expression" | "messageExpression" | "valueExpression", Value::String(text)) => {
                 let error = expressions::cel::check_features(text.trim(), errors.features).err();
-                errors.extend(error.map(|error| {
-                    Error::invalid(&path.child(name), text.trim(), Detail::rule(error.to_string()))
-                }));
+                let detail = error.map(|error| Detail::of_compile_error(text, error.to_string()));
+                errors.extend(detail.map(|it| Error::invalid(&path.child(name), text.trim(), it)));
             }
             ("applyConfiguration" | "jsonPatch", _) => {
                 check_release(errors, value, &path.child(name));

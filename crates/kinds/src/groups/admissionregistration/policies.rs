@@ -41,7 +41,8 @@ impl<'p> CompileErrors<'p> {
         let first = self.0.partition_point(|(_, at, _)| *at < index);
         let mut at_index = self.0[first..].iter().take_while(|(_, at, _)| *at == index);
         if let Some((_, _, problem)) = at_index.find(|(other, ..)| *other == part) {
-            errors.push(Error::invalid(path, text, Detail::rule((*problem).to_owned())));
+            let detail = Detail::of_compile_error(text, (*problem).to_owned());
+            errors.push(Error::invalid(path, text, detail));
         }
     }
 }

@@ -76,8 +76,9 @@ pub(super) fn compile(
     if text.len() > EXPRESSION_BYTES_MAX {
         return Err(Box::new(Error::too_long(path, EXPRESSION_BYTES_MAX)));
     }
-    let invalid =
-        |error: CompileError| Box::new(Error::invalid(path, text, Detail::rule(error.to_string())));
+    let invalid = |error: CompileError| {
+        Box::new(Error::invalid(path, text, Detail::of_compile_error(text, error.to_string())))
+    };
     // Check against the Kubernetes release only if the expression contains `includes`. The other
     // CEL functions became available to device selectors earlier than to other expressions.
     if text.contains("includes") {
