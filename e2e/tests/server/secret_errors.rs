@@ -160,11 +160,13 @@ fn a_slip_in_a_custom_resource_or_its_pattern_is_named() {
     let named = json!({ "type": "object", "properties": { "name": { "type": "string" } } });
     let load = |pattern: &str, field: &str, value: serde_json::Value| {
         let properties = json!({ "owner": named, "users": { "type": "array", "items": named },
+            "size": { "x-kubernetes-int-or-string": true },
+            "day": { "type": "string", "format": "date" },
             "url": { "type": "string", "pattern": pattern } });
         let schema = json!({ "type": "object", "properties": properties });
         let definition = crd("widgets", "Widget", &[crd_version("v1", &schema)]);
         let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
-            "metadata": { "name": "a" }, field: value });
+            "metadata": { "name": "a" }, "size": 1_u64 << 32, field: value });
         fs::write(folder.path().join("a"), format!("{definition}\n{widget}")).unwrap();
         launch.run_to_end(&["run", "--load=a", "--", "true"]).unwrap().stderr
     };
@@ -173,6 +175,8 @@ fn a_slip_in_a_custom_resource_or_its_pattern_is_named() {
         ("a", "users", json!({ "name": "é" }), "users: expected a list"),
         ("a", "users", json!(["é"]), "users[0]: expected a map"),
         ("a", "owner", json!([{ "name": "é" }]), "owner: expected a map"),
+        ("a", "day", json!(["é"]), "day: expected a single value"),
+        ("a", "typo", json!("é"), "unknown field \"typo\""),
         ("^(?!http://)", "url", json!("é"), "unsupported Perl syntax"),
     ] {
         let log = load(pattern, field, value);

@@ -8,7 +8,7 @@ use serde_json::{Map, Number, Value};
 
 use super::{Tree, bytes, go_names};
 use crate::quantity::{Quantity, QuantityError, keeps_spelling};
-use crate::schema::{Field, Presence, Shape, TypeDef};
+use crate::schema::{ANY_SCALAR, Field, Presence, Shape, TypeDef};
 use crate::time::{MicroTime, Timestamp};
 
 /// The maximum number of strict decoding problems to collect. Types are still checked after that.
@@ -197,6 +197,9 @@ impl<'s> Decoder<'s> {
             (Shape::Struct(type_def), tree) => self.structure(type_def, tree),
             (Shape::List(list), Tree::List(items)) => self.items(&list.item, items),
             (Shape::Map(shape), Tree::Object(members)) => self.members(shape, members),
+            (Shape::Json(ANY_SCALAR), tree @ (Tree::List(_) | Tree::Object(_))) => {
+                self.scalar(shape, &tree)
+            }
             (Shape::Json(_), tree) => Ok(tree.into_value()),
             (Shape::Bytes, Tree::String(text)) => Ok(self.base64(text)),
             (Shape::Bytes, Tree::List(numbers)) => Ok(self.bytes_from_numbers(&numbers)),
@@ -304,6 +307,7 @@ impl<'s> Decoder<'s> {
             Shape::Bytes => "base64",
             Shape::List(_) => "a list",
             Shape::Map(_) => "a map",
+            Shape::Json(ANY_SCALAR) => "a single value",
             _ => &go_type,
         };
         let mismatch = self.mismatch(tree, go_type.clone(), plainly);

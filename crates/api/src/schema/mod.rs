@@ -139,6 +139,10 @@ pub enum Shape {
     Map(Box<Self>),
 }
 
+/// The name of the [`Shape::Json`] that takes any value but a list or a map. A custom resource has
+/// it for an int-or-string, which is not limited to 32 bits there, and for a string with a format.
+pub const ANY_SCALAR: &str = "scalar";
+
 /// A list's items and how lists are merged.
 #[derive(Debug, Clone, PartialEq)]
 pub struct List {

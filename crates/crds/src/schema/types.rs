@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::meta::ObjectMeta;
 use api::schema::{
-    Described, Field, FieldParts, List, ListType, Presence, Shape, TypeDef, TypeRef,
+    ANY_SCALAR, Described, Field, FieldParts, List, ListType, Presence, Shape, TypeDef, TypeRef,
 };
 use serde_json::Value;
 
@@ -99,7 +99,7 @@ fn field(name: &str, shape: Shape, default: Option<Value>) -> Field {
 
 fn shape(name: &str, openapi_name: &str, node: &Node, open: bool) -> Shape {
     if node.int_or_string {
-        return Shape::IntOrString;
+        return Shape::Json(ANY_SCALAR);
     }
     let open = open || node.preserves_unknown;
 
@@ -124,7 +124,7 @@ fn shape(name: &str, openapi_name: &str, node: &Node, open: bool) -> Shape {
         Some(SchemaType::String)
             if node.format.as_ref().is_some_and(|format| format.name != "byte") =>
         {
-            Shape::IntOrString
+            Shape::Json(ANY_SCALAR)
         }
         Some(SchemaType::String) => Shape::String(&[]),
         Some(SchemaType::Boolean) => Shape::Bool,

@@ -1,6 +1,6 @@
 //! A view of the schema for field ownership.
 
-use api::schema::{Field, List, ListType, Shape, TypeDef};
+use api::schema::{ANY_SCALAR, Field, List, ListType, Shape, TypeDef};
 use serde_json::{Map, Value};
 
 /// The type of embedded objects of any kind.
@@ -49,6 +49,7 @@ impl<'s> SchemaNode<'s> {
             Shape::Time | Shape::MicroTime | Shape::Quantity | Shape::IntOrString => {
                 Self::Scalar(Scalar::Any)
             }
+            Shape::Json(ANY_SCALAR) => Self::Scalar(Scalar::Any),
             Shape::Json(RAW_EXTENSION) => Self::Opaque,
             Shape::Json(_) => Self::Untyped,
             Shape::Struct(type_def) => Self::Struct(type_def),

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use api::decode::Tree;
-use api::schema::Shape;
+use api::schema::{ANY_SCALAR, Shape};
 use regex::Regex;
 use registry::resources::Resource;
 use serde::Serialize;
@@ -205,6 +205,7 @@ impl Placeholders {
 
     fn value(&self, path: &str, shape: Option<&Shape>, written: &str) -> Tree {
         match shape {
+            Some(Shape::Json(ANY_SCALAR)) => Tree::Number(self.number.into()),
             None | Some(Shape::String(_) | Shape::Json(_)) => {
                 Tree::String(self.text(path, written))
             }
