@@ -459,3 +459,25 @@ async fn ask_authorizers(
         NotAuthorized::Failed(why) => Status::internal_error(&why).into(),
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use system::shutdown::Shutdown;
+
+    use crate::serving::response::failure_of;
+    use crate::serving::testing::{request, send, start};
+
+    #[tokio::test]
+    async fn a_refusal_reaches_its_connection_without_a_second_copy_of_its_status() {
+        let ready = start("", Shutdown::default()).await;
+        let invalid = json!({ "metadata": { "name": "é" } });
+
+        for (user, code) in [("admin", 422), ("stranger", 401)] {
+            let response =
+                send(&ready, request(user, "POST", "/api/v1/namespaces", &invalid)).await;
+            assert_eq!(response.status(), code);
+            assert!(failure_of(&response).is_none(), "{user}");
+        }
+    }
+}
