@@ -26,12 +26,13 @@ impl Detail {
         Self { text, rule: rule.into() }
     }
 
-    /// The `error` of compiling a pattern or a CEL expression. It can quote any part of `source`, so
-    /// it is a rule only if that has no URL with a user. A URL ends at a space or a `|`, because
-    /// `^(https://|git@)` is common, and its slashes may be escaped.
+    /// The `error` of compiling a pattern or a CEL expression. The error can quote any part of
+    /// `source`, so the log does not show it if the source has a URL that may hold a password.
     #[must_use]
     pub fn of_compile_error(source: &str, error: String) -> Self {
+        // A pattern may escape its slashes, as in `amqp:\/\/`.
         let source = source.replace('\\', "");
+        // A URL also ends at `|`, so that the common `^(https://|git@)` does not count as one.
         let mut urls = source.split([' ', '\n', '|']).filter_map(|word| word.split_once("://"));
         let has_user = urls.any(|(_, rest)| rest.contains('@'));
         if has_user { Self::with_rule(error, HIDDEN_COMPILE_ERROR) } else { Self::rule(error) }
